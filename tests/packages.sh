@@ -41,7 +41,7 @@ packages_part_network=("${packages_processes[@]}" ethtool)
 packages_part_measure=("${packages_processes[@]}" dpdk dpdk-dev fio valgrind)
 packages_part_key_cost=("${packages_processes[@]}")
 packages_part_compat=(
-    "${packages_processes[@]}" git libinih-dev libssl-dev
+    "${packages_processes[@]}" git
     cargo cmake ethtool g++ golang-go librust-tokio-dev mypy python3-gevent
 )
 packages_part_tools=(

@@ -1,26 +1,25 @@
 #!/usr/bin/env python3
 """Make the archive of a released version in tests/compat, with the programs of that version.
 
-It builds them beside THOLE. At each feature level of the release a cluster is filled until its ring
-has wrapped and is trimmed; then come records of all sizes, sessions with names, refused appends,
-and several terms. From level 2 on there are more names than level 1 keeps, and an ended session.
-Level 3 adds positions of readers, a trim by command, and a voter and a learner that joined from a
-snapshot. Level 5 adds a batch, and level 6 a large record and a large batch. The archive has
+It builds them beside THOLE. A cluster is filled until its ring has wrapped and is trimmed. It gets
+records of all sizes, batches, many sessions with names, an ended session, refused appends, several
+terms, positions of readers, a trim by command, and a voter and a learner that joined from a
+snapshot. The archive has
 
-    n1/log n2/log n3/log  the logs of the stopped nodes at level 1
-    records.bak           a backup of that cluster
-    told.json             what the release said of all that, and the keys of its other JSON
-    level2/ level3/ ...   the same three at the further levels
-    keyed/                from level 4 on: key files, and two groups with checkpoints and an age;
-                          from level 5 on also their set of backups; from level 6 on each group
-                          has a record of the largest size
-    recovered/            from 0.8.0 on: the backup and the log that `thole recover` made of the
-                          newest level, and the pieces that `thole archive write` made of that log
-    evicted/              of 0.9.0: the untrimmed logs of a cluster at level 1, which has evicted
-                          sessions
+    levelN/               the logs of the stopped nodes at the release's feature level, a backup,
+                          and told.json: what the release said of all that
+    keyed/                key files, and two groups with checkpoints, an age and a record of the
+                          largest size; their set of backups
+    recovered/            the backup and the log that `thole recover` made of levelN, and the pieces
+                          that `thole archive write` made of that log
+    told.json             the keys and types in the JSON of its commands
     frames.pcap           frames of every kind, as its encoder wrote them
     options.bash          the commands and their options
-    thole.h thole[.py]    the library's header and binding, and its examples
+    thole.h thole/ *.c    the library's header and binding, and its examples
+
+The archives up to 0.9.0 also have each lower level, with level 1 at the top. That of 0.9.0 has
+evicted/: the untrimmed logs of a cluster at level 1 that had 260 names. Later releases cannot write
+such logs, so keep those archives as they are.
 """
 import argparse
 import concurrent.futures
@@ -30,7 +29,6 @@ import os
 import pathlib
 import shutil
 import socket
-import struct
 import sys
 import tarfile
 import tempfile
@@ -38,22 +36,20 @@ from unittest import mock
 
 import harness
 import released
-from harness import changing, cluster, crc32c, folders, thole
+from harness import changing, cluster, folders, thole
 from harness.records import NEW_ID
 
-FILL_LINES = 40
-LARGE_FILL_LINES = 70  # For the ring of LARGE_STORAGE.
+FILL_LINES = 70  # For the ring of LARGE_STORAGE.
 CHECKPOINT_LINES = 90  # Enough for a checkpoint.
 NAMES = 260  # Level 1 keeps 256.
 WRITERS = 16  # That open these names at the same time.
 SIZES = [0, 1, 100, 3000, 9000, 60000]  # The last one travels in fragments.
 FRAMES = "tests/cli/wire_frames"
-UPGRADE = 44  # The kind of frame.
 
 
 def address(number):
-    """Logs of level 3 hold addresses, and nodes that start with them send there. So these are
-    addresses that no test uses."""
+    """Logs hold addresses, and nodes that start with them send there. So these are addresses that
+    no test uses."""
     return f"127.0.2.1:{9020 + number}"
 
 
@@ -72,38 +68,12 @@ def append_batch(made, lines):
                  for number, line in enumerate(lines, 1)], "--from-json")
 
 
-def request_level(made, level):
-    """Send the leader an UPGRADE (docs/reference/wire.md). `thole upgrade` asks only for the newest
-    level."""
-    frame = bytearray(struct.pack("<4sHBxBBHIIIQQQQQQ16xI4x", b"THOF", 1, UPGRADE, 0, 0, 0, 96, 0,
-                                  0, int(made.id, 16), 1, 1, 0, 0, 1, level))
-    struct.pack_into("<I", frame, 16, crc32c(frame))
-    host, port = made[made.wait_healthy()["leader"]].address.split(":")
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
-        sender.sendto(frame, (host, int(port)))
-
-
-def begin(made, release, level, formatter):
-    """Start a new cluster at this level. At level 3 node 5 has the place that node 3 takes.
-    `formatter` is a program whose new logs name no level."""
-    numbers = (1, 2, 5) if level >= 3 else (1, 2, 3)
+def begin(made, *numbers):
     made.nodes = [made.create(number, address(number)) for number in numbers]
     made.write_all()
-    last = made.nodes[-1]
-    program = last.program
-    if level < release.level:
-        last.program = formatter
     made.format()
-    last.program = program
-    for node in made.nodes:
-        if node is last and level < release.level:  # Without it they begin at level 1.
-            made.wait_status(lambda found: found["available"], "two nodes have begun")
-        node.start()
+    made.start()
     made.wait_healthy()
-    while (made.status().get("level") or 1) < level:  # None: a new leader does not know it yet.
-        request_level(made, level)
-    made.wait_healthy()
-    made.wait_status(lambda found: found.get("level", 1) == level, "the level is committed")
 
 
 def change_members(made):
@@ -119,19 +89,16 @@ def change_members(made):
     made.wait_healthy()
 
 
-def fill(made, level):
+def fill(made):
     """Write what is trimmed again, so that only snapshots and restated sessions tell of it."""
     with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
         list(pool.map(lambda number: made.append(["name"], "--session", f"name{number}"),
-                      range(NAMES if level >= 2 else 0)))
-    if level >= 3:
-        command(made, "position", "slow", 1)
-    line_count = LARGE_FILL_LINES if level >= 6 else FILL_LINES
-    end = made.append([text(f"fill {number}", 60000) for number in range(line_count)])[-1]
+                      range(NAMES)))
+    command(made, "position", "slow", 1)
+    end = made.append([text(f"fill {number}", 60000) for number in range(FILL_LINES)])[-1]
     made.wait_status(lambda found: all(node["log_start_offset"] > 2 for node in found["nodes"]),
                      "all logs are trimmed")
-    if level >= 3:
-        trim(made, end)
+    trim(made, end)
 
 
 def trim(made, end):
@@ -145,29 +112,25 @@ def trim(made, end):
     raise AssertionError(f"the command trims nothing: {trimmed}")
 
 
-def write_sessions(made, level):
+def write_sessions(made):
     """What is in the log at the end, beside what fills it. The lines of each session by its name,
     each session numbered from 1 on."""
     sessions = {"early": ["first", "second"]}
     made.append(sessions["early"], "--session", "early")
-    fill(made, level)
+    fill(made)
     sessions["orders"] = [text(f"order {size}", size) for size in SIZES]
     offsets = made.append(sessions["orders"], "--session", "orders", "--first", "1")
     made.append(["refused"], "--session", "orders", "--expect", "1", code=1)
     made.append(["refused"], "--expect", "1", code=1)
-    if level >= 2:
-        command(made, "sessions", "--end", "name0")
-    if level >= 3:
-        command(made, "position", "billing", offsets[-1])
-        change_members(made)
+    command(made, "sessions", "--end", "name0")
+    command(made, "position", "billing", offsets[-1])
+    change_members(made)
     command(made, "leader", "transfer")
     made.append(["gr\u00fc\u00dfe", "tab\there"])
-    if level >= 5:
-        append_batch(made, ["batch", "middle", "end"])
-    if level >= 6:
-        sessions["files"] = [text("file", released.LARGE_RECORD_BYTES)]
-        made.append(sessions["files"], "--session", "files")
-        append_batch(made, released.LARGE_BATCH)
+    append_batch(made, ["batch", "middle", "end"])
+    sessions["files"] = [text("file", released.LARGE_RECORD_BYTES)]
+    made.append(sessions["files"], "--session", "files")
+    append_batch(made, released.LARGE_BATCH)
     sessions["billing"] = ["paid", "owed"]
     made.append(sessions["billing"][:1], "--session", "billing")
     leader = made.wait_healthy()["leader"]
@@ -195,7 +158,7 @@ def blank(value):
     return None if value is None else type(value)()
 
 
-def tell(made, release, level, sessions):
+def tell(made, sessions):
     """What the programs say: of the cluster while it serves, then of the logs; with the offsets of
     each session's lines, which are given again."""
     def ask(*arguments):
@@ -203,13 +166,11 @@ def tell(made, release, level, sessions):
     told = {"sessions": {
         name: {"lines": lines, "offsets": made.append(lines, "--session", name, "--first", "1")}
         for name, lines in sessions.items()}}
-    for words in ("backup --output records.bak", "read", *released.QUERIES):
+    for words in ("backup --without-state --output records.bak", "read", *released.QUERIES):
         told[words.split(" --")[0]] = ask(*words.split())
-    if release.level >= 2:
-        told["names"] = ask("sessions")
-    if level >= 3:
-        told["position"] = ask("position")
-        told["member list"] = ask("member", "list")
+    told["names"] = ask("sessions")
+    told["position"] = ask("position")
+    told["member list"] = ask("member", "list")
     made.stop()
     for name in ("ls", "dump", "verify"):
         told[f"log {name}"] = {node.number: objects(made.folder, "log", name, f"n{node.number}")
@@ -217,47 +178,35 @@ def tell(made, release, level, sessions):
     return told
 
 
-def tell_keys(release):
+def tell_keys():
     """The keys and types in the JSON of the release's commands."""
     with contextlib.closing(cluster.Cluster()) as made:
         made.format()
         made.start()
         made.wait_healthy()
+        made.wait(lambda: thole("leader", "transfer", "1", "-c", made.path).returncode == 0,
+                  "node 1 leads")  # Only the first node of a list is kept.
         made.append(["one"], "--session", "writer")
         # Pauses of the machine make a run invalid: exit code 1.
         return {words: blank(objects(made.folder, *words.split(),
                                      codes=(0, 1) if words in released.MEASURE else (0,)))
-                for words in release.commands}
+                for words in (*released.QUERIES, *released.COMMANDS)}
 
 
-def keep_level(release, level, formatter, folder):
-    """Put the logs, the backup and told.json of a feature level into a folder."""
-    with contextlib.closing(changing.Cluster(0, storage=released.storage(level))) as made:
-        begin(made, release, level, formatter)
-        told = tell(made, release, level, write_sessions(made, level))
+def write_told(folder, told):
+    (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
+
+
+def keep_level(folder):
+    """Put the logs, the backup and told.json of a cluster into a folder."""
+    with contextlib.closing(changing.Cluster(0, storage=released.LARGE_STORAGE)) as made:
+        begin(made, 1, 2, 5)
+        told = tell(made, write_sessions(made))
         for node in made.nodes:
             os.makedirs(folder / f"n{node.number}")
             shutil.copy(os.path.join(node.data, "log"), folder / f"n{node.number}")
         shutil.move(os.path.join(made.folder, "records.bak"), folder)
-    if level == 1:
-        told.update(tell_keys(release))
-    (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
-
-
-def keep_evicted(release, formatter, folder):
-    """Put the logs and told.json of a cluster at level 1 into a folder. It has had more names than
-    that level keeps, and all of its entries remain, so a new member replays the evictions."""
-    with contextlib.closing(changing.Cluster(0, storage=released.EVICTED_STORAGE)) as made:
-        begin(made, release, 1, formatter)
-        for number in range(NAMES):
-            made.append([f"line {number}"], "--session", f"name{number}")
-            if number == NAMES // 2:  # A later use keeps the oldest name.
-                made.append(["again"], "--session", "name0")
-        told = {words: objects(made.folder, words) for words in ("read", "sessions")}
-        made.stop()
-        for node in made.nodes:
-            shutil.copytree(node.data, folder / f"n{node.number}")
-    (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
+    write_told(folder, told)
 
 
 def write_keys(folder):
@@ -269,40 +218,35 @@ def write_keys(folder):
     return out.name
 
 
-def fill_group(made, number, level):
+def fill_group(made, number):
     """Put a session and a position below a checkpoint. Returns what the programs say then."""
     group = ("--group", str(number))
     made.append(["early"], "--session", "early", *group)
     command(made, "position", "audit", 1, *group)
     sizes = [60000] * CHECKPOINT_LINES
-    if level >= 6:  # The same bytes in all, so that the checkpoint stays near the end.
-        sizes[:released.RECORD_BYTES_MAX // 60000] = [released.RECORD_BYTES_MAX]
+    # The same bytes in all, so that the checkpoint stays near the end.
+    sizes[:released.RECORD_BYTES_MAX // 60000] = [released.RECORD_BYTES_MAX]
     made.append([text(f"{number} {line}", size) for line, size in enumerate(sizes)], *group)
     return {words: objects(made.folder, words, *group) for words in ("read", "position")}
 
 
-def keep_keyed(release, folder):
+def keep_keyed(folder):
     """Put the key files, the logs and told.json of one node with two groups into a folder."""
     os.makedirs(folder)
     with mock.patch.dict(os.environ, THOLE_KEYS=write_keys(folder)), contextlib.closing(
             changing.Cluster(0, storage=released.KEYED_STORAGE, groups=2)) as made:
-        made.nodes = [made.create(1, address(1))]
-        made.write_all()
-        made.format()
-        made.start()
-        made.wait_healthy()
-        facts = [fill_group(made, group.number, release.level) for group in made.groups]
-        if release.level >= 5:
-            command(made, "backup", "--output", folder / "set.bak")
+        begin(made, 1)
+        facts = [fill_group(made, group.number) for group in made.groups]
+        command(made, "backup", "--output", folder / "set.bak")
         made.stop()
         shutil.copytree(made[1].data, folder / "n1")
-    (folder / "told.json").write_text(json.dumps(facts, indent=1, sort_keys=True), encoding="ascii")
+    write_told(folder, facts)
 
 
-def keep_recovered(release, survivors, folder):
+def keep_recovered(survivors, folder):
     """Put the backup, the log, the pieces and told.json of a recovered cluster into a folder."""
     os.makedirs(folder)
-    with contextlib.closing(changing.Cluster(0, storage=released.storage(release.level))) as made:
+    with contextlib.closing(changing.Cluster(0, storage=released.LARGE_STORAGE)) as made:
         made.nodes = [made.create(1, address(1))]
         made.id = NEW_ID
         made.write_all()
@@ -321,7 +265,7 @@ def keep_recovered(release, survivors, folder):
         shutil.move(os.path.join(made.folder, "recovered.bak"), folder)
     told["archive read"] = objects(folder, "archive", "read", "archive")
     told["verify"] = objects(folder, "backup", "--verify", "archive")
-    (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
+    write_told(folder, told)
 
 
 def refuse_private(folder):
@@ -346,7 +290,7 @@ def pack(folder, path):
 
 
 def main():
-    releases = {release.version: release for release in released.RELEASES}
+    releases = {release.version: release for release in released.since(released.V0_9_0)[1:]}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("version", choices=releases)
@@ -356,29 +300,25 @@ def main():
     arguments = parser.parse_args()
     harness.THOLE = os.path.abspath(arguments.thole)
     release = releases[arguments.version].build(FRAMES)
-    formatter = (released.V0_4_0.build() if release.level >= 6 else release).thole
     output = arguments.output or release.archive
     with tempfile.TemporaryDirectory(prefix="thole-archive-") as name:
         folder = pathlib.Path(name)
         released.run(os.path.join(release.built, FRAMES), "1", "2", str(folder / "frames.pcap"),
                      os.devnull)
-        for file in release.client_files:
-            path = pathlib.Path(release.client, file)
+        for file in released.CLIENT_FILES:
+            path = pathlib.Path(release.source, file)
             if path.is_dir():
-                shutil.copytree(path, folder / file, ignore=shutil.ignore_patterns("__pycache__"))
+                shutil.copytree(path, folder / path.name,
+                                ignore=shutil.ignore_patterns("__pycache__"))
             else:
                 shutil.copy(path, folder)
         harness.THOLE = release.thole  # Last: the paths of a release depend on it.
         (folder / "options.bash").write_text(thole("completion", "bash").stdout, encoding="ascii")
-        for level in release.levels:
-            keep_level(release, level, formatter, folder / released.level_folder(level))
-        if release.level >= 4:
-            keep_keyed(release, folder / "keyed")
-        if release in released.since(released.V0_8_0):
-            keep_recovered(release, folder / released.level_folder(release.level),
-                           folder / "recovered")
-        if release is released.V0_9_0:
-            keep_evicted(release, formatter, folder / "evicted")
+        write_told(folder, tell_keys())
+        logs = folder / released.level_folder(release.level)
+        keep_level(logs)
+        keep_keyed(folder / "keyed")
+        keep_recovered(logs, folder / "recovered")
         refuse_private(folder)
         pack(folder, output)
     print(f"{output}: {os.path.getsize(output)} bytes")

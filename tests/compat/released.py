@@ -1,9 +1,8 @@
-"""The released versions: their programs, built from the history, and what is kept of them.
+"""The released versions: what is kept of each, and the programs that still talk to today's.
 
-Every later version opens the data of all of them, and runs the programs of the newest. An archive
-in this folder, named after the commit, has what a release stored, sent and offered, so that the
-default run needs no build of it; make_archive.py makes it. The part `compat` builds each release
-once.
+Every later version opens the data of all of them. An archive in this folder, named after the
+commit, has what a release stored, sent and offered, so that the default run needs no build of it;
+make_archive.py makes it. The part `compat` builds the releases from 0.9.0 on, once each.
 
 A new release needs a row in RELEASES, its archive, and its files in test_clients.py.
 """
@@ -23,6 +22,13 @@ import harness
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 LIBRARY = os.path.join("engine", "client", "libthole.so.0")
+BINDING = os.path.join("engine", "python")  # For PYTHONPATH.
+LEVEL_SERVED = 6  # A leader raises a lower level to this one.
+FRAME_KINDS = 44
+# The header, the binding and the examples, which an archive keeps.
+CLIENT_FILES = ("engine/client/thole.h", "engine/python/thole", "engine/examples/example.c",
+                "engine/examples/example_kv.c")
+
 # The clusters whose logs are kept. Their ring wraps after 1.5 MiB.
 STORAGE = {"size": "4MiB", "segment": "256KiB", "retention": "256KiB"}
 # From level 6 on they retain a large record that covers a whole segment, and a large batch.
@@ -42,12 +48,13 @@ QUERIES = ("status", "leader show", "net stat")
 # Commands that measure: of their JSON the keys and types are kept.
 MEASURE = ("demo --duration 200ms --warmup 100ms --log-size 64MiB", "floor disk --duration 100ms")
 # The same is kept of these, which run in this order on a new cluster with one named session.
-SINCE_0_2_0 = ("version", *(f"{command} -c cluster.ini" for command in (
-    "config", "status", "tail", "member list", "sessions", "position reader 1", "position",
-    "trim --before 1", "upgrade --yes", "leader transfer")))
-SINCE_0_5_0 = ("backup -c cluster.ini --output new.bak --timeout 60s", "backup --verify new.bak")
-SINCE_0_8_0 = ("read -c cluster.ini --fingerprints", "archive read new.bak",
-               "archive read new.bak --output cut.bak")
+COMMANDS = (
+    "version", *(f"{command} -c cluster.ini" for command in (
+        "config", "status", "tail", "member list", "sessions", "position reader 1", "position",
+        "trim --before 1", "upgrade --yes", "leader transfer")),
+    "backup -c cluster.ini --output new.bak --timeout 60s", "backup --verify new.bak",
+    "read -c cluster.ini --fingerprints", "archive read new.bak",
+    "archive read new.bak --output cut.bak", *MEASURE)
 
 # Keys in the JSON of the releases that today's commands print under another name, or not at all.
 RENAMED_KEYS = {"boot": "incarnation", "bounded": "has_vote_threshold", "cut": "truncation",
@@ -62,12 +69,6 @@ class Release:
     version: str
     commit: str
     level: int  # The newest feature level that it knows.
-    frame_kinds: int
-    commands: tuple  # Of which the keys and types of the JSON are kept.
-    client_files: tuple  # Of engine/client, which are kept.
-    library_file: str = "libthole.so.0.1.0"
-    tests_option: str = "-Dtests=true"  # With it Meson knows the test programs.
-    packages: tuple = ()  # What only its build needs: (name for pkg-config, Debian package).
 
     @property
     def archive(self):
@@ -75,7 +76,8 @@ class Release:
 
     @property
     def levels(self):
-        return range(1, self.level + 1)
+        """Those at which its archive has logs."""
+        return (self.level,) if self in since(V0_9_0)[1:] else range(1, self.level + 1)
 
     @property
     def folder(self):
@@ -86,9 +88,8 @@ class Release:
         return os.path.join(self.folder, "source")
 
     @property
-    def client(self):
-        """The folder of its thole.h and its Python binding."""
-        return os.path.join(self.source, "engine", "client")
+    def binding(self):
+        return os.path.join(self.source, BINDING)
 
     @property
     def built(self):
@@ -125,9 +126,6 @@ class Release:
         if not succeeds(*GIT, "cat-file", "-e", f"{self.commit}^{{commit}}"):
             return (f"version {self.version} is not in the history here: this is a source archive, "
                     "or a shallow clone that `git fetch --unshallow` completes")
-        for name, package in self.packages:
-            if not succeeds("pkg-config", "--exists", name):
-                return f"version {self.version} needs the Debian package {package}"
         return None
 
     def build(self, *more):
@@ -142,12 +140,11 @@ class Release:
             fcntl.flock(lock, fcntl.LOCK_EX)  # Another test may want the same.
             if not os.path.exists(complete):
                 self.configure()
-                run("ninja", "-C", self.built, "thole",
-                    os.path.join(os.path.dirname(LIBRARY), self.library_file))
+                library = os.path.join(os.path.dirname(LIBRARY), f"libthole.so.{self.version}")
+                run("ninja", "-C", self.built, "thole", library)
                 os.mknod(complete)
             if more:
-                if self.tests_option:
-                    run("meson", "configure", self.tests_option, self.built)
+                run("meson", "configure", "-Dtests=true", self.built)
                 run("ninja", "-C", self.built, *more)
         return self
 
@@ -171,38 +168,15 @@ class Release:
             self.source)
 
 
-V0_1_0 = Release(
-    "0.1.0", "500b0a725003d7d816df27bc4c273a8ecba471a4", level=1, frame_kinds=24, commands=MEASURE,
-    client_files=("thole.h", "thole.py", "example.c"), tests_option="",
-    packages=(("inih", "libinih-dev"),))
-V0_2_0 = Release(
-    "0.2.0", "ab3b6f51195e2eab67df1a7f25c2565e85ce75fb", level=3, frame_kinds=38,
-    commands=SINCE_0_2_0 + MEASURE, client_files=(*V0_1_0.client_files, "example_kv.c"))
-V0_3_0 = Release(
-    "0.3.0", "29887bd37a8f6bfa2d7d83bfc1c7939c8d6ac7f8", level=4, frame_kinds=44,
-    commands=V0_2_0.commands, client_files=("thole.h", "thole", "example.c", "example_kv.c"),
-    library_file="libthole.so.0.3.0")
-V0_4_0 = Release(
-    "0.4.0", "fae84737cf0f70bd4ad321b1d0d4057f01743a09", level=5, frame_kinds=44,
-    commands=V0_3_0.commands, client_files=(*V0_3_0.client_files, "thole_compat.h"),
-    library_file="libthole.so.0.4.0")
-V0_5_0 = Release(
-    "0.5.0", "19105802ced6b6d95afcc82d8ae3b04eee95e857", level=6, frame_kinds=44,
-    commands=SINCE_0_2_0 + SINCE_0_5_0 + MEASURE, client_files=V0_4_0.client_files,
-    library_file="libthole.so.0.5.0")
-V0_6_0 = Release(
-    "0.6.0", "8929bc9970973509ec61fa261b59815a95f734fb", level=6, frame_kinds=44,
-    commands=V0_5_0.commands, client_files=V0_5_0.client_files, library_file="libthole.so.0.6.0")
-V0_7_0 = Release(
-    "0.7.0", "2207c0f7d14e3eef604dfdb4c97a9d8626e27ee8", level=6, frame_kinds=44,
-    commands=V0_6_0.commands, client_files=V0_6_0.client_files, library_file="libthole.so.0.7.0")
-V0_8_0 = Release(
-    "0.8.0", "bb1d91d907b65e340be0b6ba1ca5239310ca2e88", level=6, frame_kinds=44,
-    commands=SINCE_0_2_0 + SINCE_0_5_0 + SINCE_0_8_0 + MEASURE, client_files=V0_7_0.client_files,
-    library_file="libthole.so.0.8.0")
-V0_9_0 = Release(
-    "0.9.0", "7469e45232d69103d612a79540a3ba3d3e6ff6ec", level=6, frame_kinds=44,
-    commands=V0_8_0.commands, client_files=V0_8_0.client_files, library_file="libthole.so.0.9.0")
+V0_1_0 = Release("0.1.0", "500b0a725003d7d816df27bc4c273a8ecba471a4", level=1)
+V0_2_0 = Release("0.2.0", "ab3b6f51195e2eab67df1a7f25c2565e85ce75fb", level=3)
+V0_3_0 = Release("0.3.0", "29887bd37a8f6bfa2d7d83bfc1c7939c8d6ac7f8", level=4)
+V0_4_0 = Release("0.4.0", "fae84737cf0f70bd4ad321b1d0d4057f01743a09", level=5)
+V0_5_0 = Release("0.5.0", "19105802ced6b6d95afcc82d8ae3b04eee95e857", level=6)
+V0_6_0 = Release("0.6.0", "8929bc9970973509ec61fa261b59815a95f734fb", level=6)
+V0_7_0 = Release("0.7.0", "2207c0f7d14e3eef604dfdb4c97a9d8626e27ee8", level=6)
+V0_8_0 = Release("0.8.0", "bb1d91d907b65e340be0b6ba1ca5239310ca2e88", level=6)
+V0_9_0 = Release("0.9.0", "7469e45232d69103d612a79540a3ba3d3e6ff6ec", level=6)
 RELEASES = (V0_1_0, V0_2_0, V0_3_0, V0_4_0, V0_5_0, V0_6_0, V0_7_0, V0_8_0, V0_9_0)
 
 GIT = ("git", "-c", "safe.directory=*", "-C", harness.REPOSITORY)  # Whoever owns the repository.
@@ -230,24 +204,11 @@ def define(template, release, suffix="", **attributes):
     setattr(sys.modules[template.__module__], name, type(name, (template,), attributes))
 
 
-def each_release(template):
-    """Replace a class of tests by one for each release, which is its `release`: NAME_0_1_0."""
-    for release in RELEASES:
+def each_program(template):
+    """Replace a class of tests by one for each release whose programs talk to today's. That is its
+    `release`, and ends its name: NAME_0_9_0."""
+    for release in since(V0_9_0):
         define(template, release)
-
-
-def each_with_keys(template):
-    """The same for the releases that have keys and groups."""
-    for release in since(V0_3_0):
-        define(template, release)
-
-
-def each_of(releases):
-    """Like each_release(), for only these releases."""
-    def replace(template):
-        for release in releases:
-            define(template, release)
-    return replace
 
 
 def each_archive_since(first):

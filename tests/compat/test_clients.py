@@ -13,8 +13,9 @@ import harness
 import released
 
 LIBRARY = Path(harness.BUILD, released.LIBRARY)
+# The file_copy.c of 0.9.0 calls thole_compat.h, so today's is built with the release's header.
 C_PROGRAMS = {"client/kv": "engine/examples/example_kv.c",
-              "client/client_ports": "tests/cluster/client/file_copy.c",
+              "client/client_ports": Path(harness.REPOSITORY, "tests/cluster/client/file_copy.c"),
               "client/forks": "tests/cluster/client/forks.c"}
 
 # Below tests/cluster, without `test_` and `.py`.
@@ -33,6 +34,8 @@ EXCEPTED_FILES = {
     "python/python_speed": "It measures, which needs an idle machine.",
 }
 HALF_LINE = "Its last line has no line end."
+LARGE_OFF = "It sets THOLE_LARGE, which served programs of 0.4.0 and earlier."
+LOW_LEVEL = "It needs a cluster that stays at feature level 1."
 NO_LEADER = "It reads without a leader, and without --stale."
 OWN_JAR = "It needs the jar of the release's own build."
 REPEATS = "It expects the outcome or the message of a repeat that is not compared."
@@ -48,12 +51,21 @@ EXCEPTED_CASES = {
         "Batches.test_batches_of_several_writers_stay_whole_while_the_leader_is_killed": HALF_LINE,
         "Batches.test_the_largest_batches_are_appended_and_larger_ones_are_refused": HALF_LINE,
     },
+    "client/fingerprints": {"Library.test_records_without_a_time_differ_by_their_bytes": LOW_LEVEL},
     "client/languages": {
         "Examples.test_java_with_keys_groups_an_age_and_seven_nodes": OWN_JAR,
         "Rust.test_the_crate_refuses_the_library_of_the_version_before":
             "It derives that version from today's.",
         "Rust.test_the_tests_of_the_crate_pass":
             "It wants equal versions of crate and library. `Crate` below runs those tests.",
+    },
+    "client/large": {
+        "Large.test_a_large_first_append_below_the_level_names_the_variable_that_helps": LOW_LEVEL,
+        "Large.test_a_lower_level_refuses_at_once_and_repeated_attempts_notice_the_upgrade":
+            LOW_LEVEL,
+        "Large.test_each_refusal_names_its_remedy_and_appends_nothing": LOW_LEVEL,
+        "Large.test_the_variable_restores_the_small_limits_only_for_writers": LARGE_OFF,
+        "Large.test_the_variable_stops_the_command_before_a_large_line_or_batch": LARGE_OFF,
     },
     "client/library": {
         "FromC.test_the_binding_declares_what_the_header_does":
@@ -62,8 +74,10 @@ EXCEPTED_CASES = {
     "client/positions": {
         "Storing.test_the_command_stores_raises_lists_and_forgets_a_position":
             "It expects success for a position that is not stored.",
+        "Trims.test_the_first_level_has_no_trims": LOW_LEVEL,
     },
     "client/readers": {
+        "Readers.test_a_leader_keeps_marks_only_from_their_level_on": LOW_LEVEL,
         "Readers.test_a_period_that_a_trim_may_have_shortened_warns": "Such a read fails.",
     },
     "client/reads": {
@@ -73,6 +87,7 @@ EXCEPTED_CASES = {
     "client/sessions": {
         "Kills.test_a_leader_killed_twice_under_a_long_append_costs_no_line": HALF_LINE,
         "Kills.test_an_append_killed_and_repeated_appends_each_line_once": HALF_LINE,
+        "Names.test_the_first_level_forgets_names_until_it_is_raised": LOW_LEVEL,
         "Sessions.test_a_forgotten_number_that_was_refused_is_named_at_once": REPEATS,
         "Sessions.test_a_forgotten_offset_that_was_trimmed_is_named": REPEATS,
         "Sessions.test_offsets_that_the_session_no_longer_keeps_are_read_from_the_log": HALF_LINE,
@@ -80,8 +95,10 @@ EXCEPTED_CASES = {
     },
     "client/times": {
         "Backups.test_only_a_backup_with_times_has_a_later_format_and_keeps_its_level":
-            "Backups have format 6.",
+            LOW_LEVEL,
         "Outages.test_tail_waits_for_a_record_of_its_period_that_is_committed_late": NO_LEADER,
+        "Periods.test_a_callback_of_the_c_library_gets_the_times_of_a_period":
+            "It calls thole_compat.h, which served programs of 0.3.0 and earlier.",
     },
 }
 

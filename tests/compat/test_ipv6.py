@@ -1,4 +1,4 @@
-"""Released programs meet IPv6: they keep working over IPv4, or get a refusal."""
+"""Nodes and clients of a release and of today work together over IPv6 and IPv4."""
 import asyncio
 import threading
 
@@ -23,7 +23,7 @@ class Translator(asyncio.DatagramProtocol):
         self.transport.sendto(data, self.client if sender[:2] == self.node else self.node)
 
 
-@released.each_of([released.V0_8_0])
+@released.each_program
 class Released(ipv6.Case):
     def setUp(self):
         self.old = self.release.build().thole
@@ -40,7 +40,7 @@ class Released(ipv6.Case):
         made.node_keys = "listen = [::]\n"
         made.write_all()
         self.run_all(made)
-        self.assert_exit(thole("status", "-c", made.path, program=self.old), 2, "address")
+        self.assert_exit(thole("status", "-c", made.path, program=self.old), 0)
         for offset, node in enumerate(made.nodes):
             made.lead(node)
             self.assertEqual(made.append([b"old"], path=path, program=self.old), [offset])
@@ -77,7 +77,7 @@ class Released(ipv6.Case):
         self.assert_exit(thole("member", "list", "-c", path), 0)
         self.assert_exit(thole("status", "-c", path), 0)
 
-    def test_a_cluster_with_released_nodes_refuses_ipv6_and_changes_its_family_by_its_files(self):
+    def test_a_mixed_cluster_changes_its_family_by_its_files(self):
         made = self.cluster(0)
         for number, port in enumerate(harness.free_ports(3), 1):
             made.enlist(made.create(number, f"127.0.0.1:{port}"))
@@ -88,12 +88,10 @@ class Released(ipv6.Case):
             made.lead(node)
             self.assert_exit(made.member("add", "4=[::1]:1"), 2, "same family")
             self.assertEqual(made.append([b"x"]), [offset])
-        # To IPv6 and back, and then back to the release.
-        for old, new, program in [("127.0.0.1", "[::1]", None), ("[::1]", "127.0.0.1", None),
-                                  ("", "", self.old)]:
+        for old, new in ("127.0.0.1", "[::1]"), ("[::1]", "127.0.0.1"):
             made.stop()
             for node in made.nodes:
-                node.address, node.program = node.address.replace(old, new), program
+                node.address = node.address.replace(old, new)
             made.write_all()
             made.start()
             made.wait(lambda: made.member_addresses() == {one.number: one.address

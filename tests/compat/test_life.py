@@ -1,4 +1,4 @@
-"""A cluster of 0.3.0 with keys, groups and an age is upgraded, grows, loses a disk, and is restored
+"""A cluster of 0.9.0 with keys, groups and an age is upgraded, grows, loses a disk, and is restored
 from a backup. Clients of both versions append and read meanwhile.
 
 The commands come from the manual. Only the ids and addresses of nodes are replaced.
@@ -64,11 +64,6 @@ class Life(cluster.Light):
             node.program = None
             self.follow(recipe("cluster.md", "Restart nodes"), node)
             clients.wait_progress()
-        self.assertEqual(self.facts(made, "level"), {released.V0_3_0.level})
-        command = re.findall("`(thole upgrade)`", section("upgrading.md", "Upgrading"))[0]
-        self.follow([f"{command} --yes"], made[1])  # A terminal would ask.
-        made.wait(lambda: self.facts(made, "level") == self.facts(made, "level.known"),
-                  "all groups have the newest level")
 
     def grow(self, made: Cluster, clients: load.Load) -> None:
         before = max(self.facts(made, "log.room_bytes"))
@@ -108,7 +103,7 @@ class Life(cluster.Light):
         return new
 
     def test_no_record_is_lost_from_an_upgrade_to_a_restore(self) -> None:
-        old = released.V0_3_0.build().thole
+        old = released.V0_9_0.build().thole
         made = self.cluster(groups=2, size=SMALL, storage=STORAGE)
         keys.configure(made, keys.ALL)
         for node in made.nodes:

@@ -158,8 +158,8 @@ for outcome in ("refused", "unknown"):
         assert appends[0].outcome == outcome
 """
 
-# The functions and members of 0.5.0, which its examples in C do not use.
-CALLS_OF_0_5_0 = """
+# Functions and members that the examples in C do not use.
+FURTHER_CALLS = """
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
@@ -231,12 +231,11 @@ class Library(Programs):
         said = self.run_program(program, made.path, "old", "1000", LD_LIBRARY_PATH=LIBRARIES)
         self.assertIn("1000 committed now, 0 not; 1000 found in the log", said)
         with open(self.path("calls.c"), "w", encoding="ascii") as out:
-            out.write(CALLS_OF_0_5_0)
+            out.write(FURTHER_CALLS)
         self.run_program(self.compile(out.name), made.path, LD_LIBRARY_PATH=LIBRARIES)
-        for name in self.release.client_files:
-            if name.endswith(".c"):
-                self.run_program(*COMPILER, "-fsyntax-only", "-Wall", "-Werror", self.path(name),
-                                 "-I", os.path.join(harness.REPOSITORY, "engine", "client"))
+        for name in "example.c", "example_kv.c":
+            self.run_program(*COMPILER, "-fsyntax-only", "-Wall", "-Werror", self.path(name),
+                             "-I", os.path.join(harness.REPOSITORY, "engine", "client"))
         made, _ = self.healthy(size="8MiB")
         said = self.run_program(
             self.compile(self.path("example_kv.c")), made.path, self.path("state"),
@@ -292,7 +291,7 @@ class Library(Programs):
         self.run_python(self.folder)
 
     def test_a_program_of_then_works_with_the_binding_of_today(self):
-        self.run_python(os.path.join(harness.REPOSITORY, "engine", "client"))
+        self.run_python(os.path.join(harness.REPOSITORY, released.BINDING))
 
 
 class Commands(Programs):
@@ -349,7 +348,7 @@ class Commands(Programs):
         made.wait(lambda: thole("leader", "transfer", "1", "-c", made.path).returncode == 0,
                   "node 1 leads")
         made.append(["one"], "--session", "writer")
-        for command in (*released.QUERIES, *self.release.commands):
+        for command in (*released.QUERIES, *released.COMMANDS):
             more = ["-c", made.path] if command in released.QUERIES else []
             done = thole(*command.split(), *more, "--json", cwd=made.folder)
             self.assertIn(done.returncode, (0, 1), done.stderr)

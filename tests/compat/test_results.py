@@ -9,7 +9,7 @@ from harness import thole
 LOAD = ["--closed", "--duration", "200ms", "--warmup", "100ms", "--log-size", "64MiB"]
 
 
-@released.each_release
+@released.each_program
 class Results(harness.Case):
     def save(self, *arguments, program):
         done = thole("bench", *arguments, "--json", program=program, cwd=self.folder)
@@ -34,22 +34,18 @@ class Results(harness.Case):
             pair, = found["pairs"]
             self.assertEqual([pair["metrics"]["p50"][side]["median"] for side in "ab"], medians)
 
-
-class Folders(harness.Case):
-    def test_sweeps_and_failovers_of_the_releases_share_a_page(self):
+    def test_its_sweep_and_failover_share_a_page_with_those_of_today(self):
         outages = []
-        for release in released.RELEASES[1:]:  # The first one has neither.
-            for command in (["sweep", *LOAD, "--clients", "1,4"],
-                            ["failover", "--repeat", "1", "--log-size", "64MiB"]):
-                done = thole("bench", *command, "--out", f"runs/{release.version}/{command[0]}",
-                             "--json", program=release.build().thole, cwd=self.folder)
-                self.assertIn(done.returncode, [0, 1], done.stderr)
-            outages.append(json.loads(done.stdout)["outage_ns"]["worst"])
-        self.assert_exit(thole("report", "runs", cwd=self.folder), 0)
-        page = pathlib.Path(self.folder, "report.html").read_text("utf-8")
+        for name, program in ("old", self.release.build().thole), ("new", harness.THOLE):
+            self.save("sweep", *LOAD, "--clients", "1,4", "--out", f"runs/{name}/sweep",
+                      program=program)
+            failover = self.save("failover", "--repeat", "1", "--log-size", "64MiB",
+                                 "--out", f"runs/{name}/failover", program=program)
+            outages.append(failover["outage_ns"]["worst"])
+        page = self.page_of("runs")
         for outage in outages:
             self.assertIn(str(outage), page)
-        done = thole("compare", "runs/0.2.0/sweep", "runs/0.3.0/sweep", "--json", cwd=self.folder)
+        done = thole("compare", "runs/old/sweep", "runs/new/sweep", "--json", cwd=self.folder)
         self.assertEqual(len(json.loads(done.stdout)["pairs"]), 2)
 
 

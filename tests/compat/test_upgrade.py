@@ -2,14 +2,13 @@
 node at a time under load.
 
 The programs of a release are built from the history, once in a build folder; without its commit, as
-in a source archive or a shallow clone, the tests are skipped. A cluster that began with a node of a
-release keeps to what that version understands.
+in a source archive or a shallow clone, the tests are skipped.
 """
-import ctypes
 import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 
@@ -21,7 +20,7 @@ from harness.metrics import Samples
 
 thole = harness.thole
 LIBRARY_CLIENT = os.path.join(released.HERE, "library_client.py")
-CLIENTS = ["c1", "c2", "c3", "c4"]
+CLIENTS = ["c1", "c2", "c3", "c4", "c5"]
 LINE_BYTES = 1000
 # A log that does not become full, however long a slow host lets the clients write.
 RING = {"size": "40MiB", "storage": "retention = 16MiB\n"}
@@ -49,7 +48,9 @@ class Versions(faults.FaultCase):
 
     def serve(self, programs, **more):
         """The same, at work, with clients of both versions."""
-        made = self.make(programs, **more)
+        return self.start_under_load(self.make(programs, **more))
+
+    def start_under_load(self, made):
         made.start()
         self.leader = made.wait_healthy()["leader"]
         self.clients = self.client_programs()
@@ -61,12 +62,12 @@ class Versions(faults.FaultCase):
 
     def client_programs(self):
         """The commands of both versions, and programs with their libraries."""
-        today = os.path.join(harness.REPOSITORY, "engine", "client")
+        today = os.path.join(harness.REPOSITORY, released.BINDING)
         library = os.path.join(os.path.dirname(self.new), released.LIBRARY)
         return [self.old, self.new,
-                self.write_client("old", self.release.client, self.release.library),
+                self.write_client("old", self.release.binding, self.release.library),
                 self.write_client("new", today, library),
-                self.write_client("upgraded", self.release.client, library)]
+                self.write_client("upgraded", self.release.binding, library)]
 
     def write_client(self, name, binding, library):
         path = os.path.join(self.made.folder, f"client-{name}")
@@ -128,26 +129,57 @@ class Versions(faults.FaultCase):
         for append, offset in zip(appends, done.stdout.split(), strict=True):
             append.acknowledge(int(offset), load.now())
 
-
-@released.each_of(released.since(released.V0_2_0))
-class Upgrade(Versions):
-    def test_a_cluster_is_upgraded_and_taken_back_one_node_at_a_time(self):
-        made = self.serve([self.old] * 3, **RING)
-        for part in range(10):
-            self.write(f"fill{part}", 2000)
+    def upgrade_and_take_back(self):
+        """Change one node at a time. After each change both versions lead, if both run."""
         for program in (self.new, self.old):
             for number in self.rng.sample([1, 2, 3], 3):
                 self.change(number, program)
                 self.agree()
                 self.change_clients()
-                other = [node.number for node in made.nodes if node.program != program]
-                for leader in (number, *other[:1]):
+                other = [node.number for node in self.made.nodes if node.program != program]
+                for leader in (*other[:1], number):
                     self.lead(leader)
                     self.load.wait_progress()
+                self.made.wait_status(lambda found: found["level"] == released.LEVEL_SERVED,
+                                      "a leader of today has raised a lower level")
+
+    def finish(self):
+        super().finish()
+        for node in self.made.nodes:
+            self.assert_exit(thole("log", "verify", node.data, program=self.old), 0)
+
+
+class FirstLevel(Versions):
+    release = released.V0_9_0
+
+    def test_a_cluster_at_level_1_is_upgraded_and_taken_back_one_node_at_a_time(self):
+        stored = self.release.extract(self.addCleanup, "evicted/")
+        made = self.made = self.cluster(raft=cluster.HASTY, groups=1, **RING,
+                                        segment=released.EVICTED_STORAGE["segment"])
+        for node in made.nodes:
+            node.program = self.old
+            shutil.copytree(os.path.join(stored, f"n{node.number}"), node.data)
+            self.assert_exit(thole("log", "resize", "-c", made.path, "--node", str(node.number),
+                                   program=self.old), 0)
+        for record in released.read_told(stored)["read"]:
+            append = history.Append("stored", record["offset"], record["data"].encode(), load.now())
+            append.acknowledge(record["offset"], load.now())
+            self.besides.appends.append(append)
+        self.start_under_load(made)
+        self.assertEqual(made.wait_healthy()["level"], 1)
+        self.upgrade_and_take_back()
+        self.finish()
+
+
+@released.each_program
+class Upgrade(Versions):
+    def test_a_cluster_is_upgraded_and_taken_back_one_node_at_a_time(self):
+        made = self.serve([self.old] * 3, **RING)
+        for part in range(10):
+            self.write(f"fill{part}", 2000)
+        self.upgrade_and_take_back()
         self.assertGreater(min(node["log_start_offset"] for node in made.status()["nodes"]), 0)
         self.finish()
-        for node in made.nodes:
-            self.assert_exit(thole("log", "verify", node.data, program=self.old), 0)
 
     def test_a_node_catches_up_from_leaders_of_the_other_version(self):
         made = self.serve([self.old, self.new, self.new], size="64MiB")
@@ -162,19 +194,6 @@ class Upgrade(Versions):
             self.agree()
         self.finish()
 
-    def test_clients_of_the_release_work_with_a_cluster_that_began_today(self):
-        made = self.serve([self.new] * 3, **RING)
-        self.assert_exit(thole("upgrade", "-c", made.path, "--yes"), 0)
-        for number in (1, 2, 3):
-            self.change_clients()
-            self.lead(number)
-            self.agree()
-            self.load.wait_progress()
-        self.finish()
-
-
-@released.each_with_keys
-class KeysAndGroups(Versions):
     def test_nodes_and_clients_of_both_versions_share_groups_with_keys_and_an_age(self):
         for mode in ([], ["encrypt"]):
             self.serve([self.old, self.new, self.old], key_lines=keys.ALL + mode, groups=2,
@@ -188,56 +207,15 @@ class KeysAndGroups(Versions):
             self.finish()
 
 
-class AllVersions(Versions):
-    release = released.RELEASES[0]
-
-    def test_a_cluster_goes_through_every_release_and_has_all_of_them_at_once(self):
-        first, second = (release.build().thole for release in released.RELEASES[:2])
-        made = self.serve([first, second, self.new], **RING)
-        self.clients[self.clients.index(self.new)] = second
-        for number in (1, 2, 3):
-            self.change_clients()
-            self.lead(number)
-            self.agree()
-            self.load.wait_progress()
-        self.assertEqual(made.status()["level"], 1)
-        for release in released.RELEASES[1:]:
-            self.change_all(release.build().thole)
-            made.wait(lambda: thole("upgrade", "-c", made.path, "--yes",
-                                    program=release.thole).returncode == 0, "the level is raised")
-            self.assertEqual(made.wait_healthy()["level"], release.level)
-        self.change_all(self.new)
-        self.assert_exit(thole("upgrade", "-c", made.path, "--yes"), 0)
-        status = made.wait_healthy()
-        self.assertEqual(status["level"], status["nodes"][0]["level_known"])
-        self.load.wait_progress()
-        self.finish()
-
-    def change_all(self, program):
-        for node in self.made.nodes:
-            if node.program != program:
-                self.change(node.number, program)
-                self.agree()
-                self.load.wait_progress()
-
-    def test_the_releases_that_print_0_1_0_are_told_apart_as_the_changelog_says(self):
-        for release, is_second in ((released.V0_1_0, False), (released.V0_2_0, True)):
-            program = release.build().thole
-            self.assertEqual(thole("version", program=program).stdout.split()[1], "0.1.0")
-            self.assert_exit(thole("upgrade", "--help", program=program), 0 if is_second else 2)
-            self.assertEqual(hasattr(ctypes.CDLL(release.library), "thole_lock"), is_second)
-
-
+@released.each_program
 class Together(Versions):
-    release = released.RELEASES[-1]
-
     def test_nodes_of_both_versions_begin_a_cluster_whoever_leads(self):
         for first in (1, 2, 3):
             for programs in ([self.old, self.old, self.new], [self.old, self.new, self.new]):
                 made = self.make(programs, size="8MiB", extra="disk_stall = 5s\n")
                 self.start_slowly(made, first)
                 self.assertEqual(made.wait_healthy()["leader"], first)
-                self.assertLessEqual(made.status()["level"], self.release.level)
+                self.assertEqual(made.status()["level"], self.release.level)
                 self.agree()
                 self.write(f"first{first}", 10)
                 made.stop()
@@ -265,21 +243,14 @@ class Together(Versions):
         made = self.make([self.new, self.new, self.old], **RING)
         made.start()
         made.wait_healthy()
-
-        def scrape():
+        for _ in range(2):  # The second scrape shows what the first one has caused.
             done = thole("metrics", "-c", made.path)
             self.assert_exit(done, 0)
-            return Samples(done.stdout)
-
-        def drops():
-            found = scrape()
-            return [found.one("drops_total", node=3, reason=reason)
-                    for reason in ("bad_field", "unknown_kind")]
-        found = scrape()
+        found = Samples(done.stdout)
         self.assertEqual(found.by("node", "node_up"), dict.fromkeys("123", 1))
         self.assertEqual(set(found.by("node", "commit_duration_seconds_count")), set("123"))
-        # A client asks a node in the new way too if that node's version comes late.
-        made.wait(lambda: drops() == drops(), "a scrape causes no drop")
+        for reason in "bad_field", "unknown_kind":
+            self.assertEqual(found.one("drops_total", node=3, reason=reason), 0, reason)
 
     def start_slowly(self, made, first):
         """Only node `first` stands for election at once, and it starts before the others."""

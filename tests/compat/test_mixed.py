@@ -1,0 +1,210 @@
+"""Single features between the nodes and clients of a release and those of today."""
+import json
+import os
+import pathlib
+import re
+
+import harness
+import released
+from harness import changing, cluster, crowded, keys, library, metrics, thole
+from harness.early import Holding
+from harness.records import Stream, renamed
+
+BATCH = [letter * 3000 for letter in (b"a", b"b", b"c")]
+
+
+class Mixed(harness.Case):
+    """`self.old` is the program of `release`."""
+
+    def setUp(self):
+        super().setUp()
+        self.old = self.release.build().thole
+
+    def lead(self, made, number):
+        made.wait(lambda: thole("leader", "transfer", str(number), "-c", made.path).returncode == 0,
+                  f"node {number} leads")
+        made.wait_healthy()
+
+    def with_old_node_1(self, *arguments, **more):
+        made = self.cluster(*arguments, **more)
+        made.format()  # By today's program, whichever serves.
+        made[1].program = self.old
+        made.start()
+        made.wait_healthy()
+        return made
+
+
+@released.each_program
+class Reads(Mixed, cluster.Light):
+    def test_its_node_serves_batches_to_several_readers_of_one_client(self):
+        with library.thole.Client(self.with_old_node_1(1).path) as log:
+            for _ in range(30):
+                log.submit_batch(BATCH)
+            log.flush(check=True)
+            rows = zip(*[log.read() for _ in range(3)])
+            self.assertTrue([{(one.data, one.continues) for one in row} for row in rows] ==
+                            [{(data, data != BATCH[-1])} for data in BATCH * 30])
+            self.assertEqual(log.group_count(), 1)
+            log.set_position("reader", 3)
+            self.assertEqual(log.rewind_position("reader", 0), 0)
+
+    def test_a_reader_that_waits_at_a_follower_of_the_other_version_gets_each_record(self):
+        made = self.with_old_node_1()
+        for leader, follower in (1, 2), (2, 1):
+            self.lead(made, leader)
+            reader = Stream(self, "tail", "-c", made.path, "--follow", "--from", "0",
+                            "--node", str(follower))
+            for _ in range(3):
+                reader.wait_lines(made.append(["line"])[0] + 1)
+
+    def test_both_commands_show_what_either_leader_knows_of_its_followers(self):
+        made = self.with_old_node_1()
+        for leader, peers in ("2", {"1", "3"}), ("1", {"2", "3"}):
+            self.lead(made, leader)
+            made.append(["x"])
+            made.wait_healthy()
+            for program in self.old, harness.THOLE:
+                done = thole("net", "stat", "--json", "-c", made.path, program=program)
+                self.assert_exit(done, 0)
+                found = {(str(node["id"]), name) for node in self.object_of(done)["nodes"]
+                         for name in node["facts"] if name.endswith(".round_trip_ns")}
+                self.assertEqual(found, {(leader, f"follower.{n}.round_trip_ns") for n in peers})
+                done = thole("metrics", "-c", made.path, program=program)
+                self.assert_exit(done, 0)
+                windows = metrics.Samples(done.stdout).by("peer", "follower_window_bytes")
+                self.assertEqual(set(windows), peers)
+
+
+@released.each_program
+class Early(Mixed, Holding):
+    def test_a_leader_of_either_version_answers_before_any_disk_has_the_record(self):
+        made = self.cluster()
+        made[1].program = made[2].program = self.old
+        self.start(made)
+        for leader in 3, 1:
+            self.lead(made, leader)
+            log = self.early_client()
+            with self.held():
+                append = log.submit(b"early")
+                append.result()
+                self.assertEqual(append.outcome, "replicated")
+            log.flush()
+            log.close()
+        self.assertEqual(made.read(program=self.old), [b"first", b"early"] * 2)
+
+
+@released.each_program
+class Keys(Mixed, keys.Case):
+    def test_its_client_without_a_key_has_the_role_of_plain_frames(self):
+        made = self.keyed(keys.ALL + ["encrypt", "accept plain writer"])
+        made.append([b"a"], path=made.plain_path, program=self.old)
+        self.reload(made, self.keys, keys.ALL + ["encrypt", "accept plain reader"])
+        self.assertEqual(made.read(path=made.plain_path, program=self.old), [b"a"])
+        made.append([b"b"], "--timeout", "2s", path=made.plain_path, program=self.old, code=6)
+        self.assertEqual(made.read(), [b"a"])
+
+    def test_a_log_with_keys_can_return_to_its_release_and_requires_them(self):
+        made = self.cluster(1)
+        keys.configure(made, keys.ALL + ["encrypt"])
+        made[1].program = self.old
+        made.format()
+        for count, program in enumerate([self.old, None, self.old, None], 1):
+            made[1].program = program
+            made.start()
+            made.append([b"a"])
+            self.assertEqual(made.read(), [b"a"] * count)
+            made.stop()
+            self.assert_exit(thole("start", "-c", made.plain_path, "--node", "1"), 2, "key forget")
+
+
+@released.each_program
+class Groups(Mixed, cluster.Light):
+    def test_its_client_uses_group_1_by_its_number_and_through_a_printed_file(self):
+        made, _ = self.healthy(groups=2, storage="write_cache = protected\n")
+        printed = pathlib.Path(made.folder, "printed.ini")
+        printed.write_text(thole("config", "-c", made.path, "--group", "1").stdout, "utf-8")
+        made.append([b"line"], path=str(printed), program=self.old)
+        self.assertEqual([made.read("--group", group, program=self.old) for group in "01"],
+                         [[], [b"line"]])
+
+    def test_both_versions_restore_nodes_with_host_names_under_one_restore_id(self):
+        for groups in 1, 2:
+            made, _ = self.healthy(count=1, groups=groups)
+            made.append([b"line"], "--group", groups - 1)
+            backup = os.path.join(made.folder, "backup")
+            self.assert_exit(thole("backup", "-c", made.path, "-o", backup, program=self.old), 0)
+            new = renamed(self.cluster(groups=groups))
+            config = pathlib.Path(new.path)
+            config.write_text(config.read_text("ascii").replace("127.0.0.1", "localhost"), "ascii")
+            new.write_group_files(new.path)
+            more = []
+            for node, program in enumerate([self.old, harness.THOLE, self.old], 1):
+                done = thole("restore", "-c", new.path, backup, "--node", str(node), "--json",
+                             *more, program=program)
+                self.assert_exit(done, 0)
+                more = ["--restore-id", re.search(r'"restore_id": *"(.*?)"', done.stdout)[1]]
+            new.start()
+            new.wait_healthy()
+
+
+@released.each_program
+class Crowded(Mixed, crowded.Case):
+    def test_commands_of_today_find_all_facts_of_its_nodes(self):
+        self.check_and_replace(nodes=self.old)
+
+    def test_its_commands_find_their_facts_in_the_first_reply_of_today(self):
+        self.check_and_replace(command=self.old)
+
+
+@released.each_program
+class Members(Mixed, changing.Light):
+    def join_trimmed_cluster(self, leader, other):
+        """Nodes 1 and 2 run `leader`. Node 3, its successor and the commands run `other`."""
+        def ask(program, *arguments):
+            done = thole(*map(str, arguments), "-c", made.path, "--json", program=program)
+            self.assert_exit(done, 0)
+            return json.loads(done.stdout)
+
+        made = self.cluster(storage={"segment": "256KiB"})
+        for node, program in zip(made.nodes, [leader, leader, other]):
+            node.program = program
+        made.format()
+        made.start()
+        self.lead(made, 1)
+        for name in "early", "ended":
+            made.append([name], "--session", name, program=other)
+        ask(other, "sessions", "--end", "ended")
+        end = made.append(["x" * 60000] * 20, program=other)[-1]
+        ask(other, "position", "reader", end)
+        self.assertGreater(ask(other, "trim", "--before", end)["log_start_offset"], 1)
+        successor = made.create(4)
+        successor.program = other
+        made.prepare(successor).start()  # It needs a snapshot.
+        ask(other, "member", "replace", 3, successor.argument, "--wait", changing.WAIT)
+        made.forget(made[3])
+        made.enlist(successor)
+        made.lead(successor)
+        for program in leader, other:
+            self.assertEqual([(one["name"], one["offset"])
+                              for one in ask(program, "position")["readers"]], [("reader", end)])
+            self.assertEqual([one["name"] for one in ask(program, "sessions")["sessions"]],
+                             ["early"])
+        self.assertEqual(made.append(["early"], "--session", "early", "--first", "1",
+                                     "--accept-differences"), [0])
+        self.assert_voters(made)
+        self.assertEqual(made.read("--linearizable", "--node", 4),
+                         made.read("--linearizable", "--node", 1))
+        made.stop()
+        for node in made.nodes:
+            for program in leader, other:
+                self.assert_exit(thole("log", "verify", node.data, program=program), 0)
+
+    def test_a_node_of_today_joins_a_trimmed_cluster_under_its_leader(self):
+        self.join_trimmed_cluster(self.old, harness.THOLE)
+
+    def test_its_node_joins_a_trimmed_cluster_under_a_leader_of_today(self):
+        self.join_trimmed_cluster(harness.THOLE, self.old)
+
+
+if __name__ == "__main__":
+    harness.main()
