@@ -114,9 +114,7 @@ struct sim_node {
     enum sim_node_state state; /* node_reset() clears the fields from here on. */
     struct replica *replica;
     uint32_t life;
-    uint32_t level;    /* The newest feature level that its program knows. */
-    uint32_t old_life; /* The last one in which that program knew no batches; 0: none. */
-    uint64_t store;    /* 0: not formatted yet. */
+    uint64_t store; /* 0: not formatted yet. */
     uint16_t port;
     uint16_t listed_ports[SIM_NODES_MAX];    /* Its configuration file; 0: that lacks the node. */
     struct raft_configuration configuration; /* After its last poll. */

@@ -21,29 +21,6 @@ static uint32_t running_count(const struct sim *sim)
     return count;
 }
 
-/* The node needs a snapshot if its log ends below the highest log start of the running nodes, or
- * has another entry there. */
-static bool is_behind(const struct sim *sim, const struct sim_node *node)
-{
-    struct entry_id start = {0};
-    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        const struct sim_node *other = &sim->nodes[i];
-        if (other->state == SIM_UP &&
-            raft_start(replica_raft(other->replica)).index > start.index) {
-            start = raft_start(replica_raft(other->replica));
-        }
-    }
-    return raft_last(replica_raft(node->replica)).index < start.index ||
-           (raft_start(replica_raft(node->replica)).index < start.index &&
-            !sim_disk_holds(&node->disk, start.index, start.term));
-}
-
-/* The node needs a snapshot, and the feature level does not allow one. */
-static bool stays_behind(const struct sim *sim, const struct sim_node *node)
-{
-    return sim->committed[sim->applied_index].level < LEVEL_SNAPSHOTS && is_behind(sim, node);
-}
-
 static bool are_linked(const struct sim *sim, uint32_t one, uint32_t other)
 {
     return sim->partitioned_until_ns[one][other] != SIM_NEVER &&
@@ -76,9 +53,8 @@ static bool can_repair(const struct sim *sim, uint32_t number)
     return false;
 }
 
-static bool all_have(struct sim *sim, uint64_t index)
+static bool all_have(const struct sim *sim, uint64_t index)
 {
-    uint32_t behind = 0;
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         const struct sim_node *node = &sim->nodes[i];
         if (node->state == SIM_REPAIRING && members_include(sim, i) && can_repair(sim, i)) {
@@ -86,13 +62,9 @@ static bool all_have(struct sim *sim, uint64_t index)
         }
         if (node->state == SIM_UP && node->commit_index < index && members_include(sim, i) &&
             reaches_leader(sim, i)) {
-            if (!stays_behind(sim, node)) {
-                return false;
-            }
-            behind++;
+            return false;
         }
     }
-    sim->totals->covers.behind_start += behind;
     return true;
 }
 
@@ -120,8 +92,8 @@ static bool is_outgrown(const struct sim *sim, const struct sim_node *node)
 bool sim_node_keeps_up(const struct sim *sim, uint32_t number)
 {
     const struct sim_node *node = &sim->nodes[number];
-    return node->state == SIM_UP && members_include(sim, number) && !stays_behind(sim, node) &&
-           reaches_leader(sim, number) && !is_outgrown(sim, node);
+    return node->state == SIM_UP && members_include(sim, number) && reaches_leader(sim, number) &&
+           !is_outgrown(sim, node);
 }
 
 static bool log_is_full(const struct sim *sim)
@@ -179,7 +151,7 @@ static bool holds_promised(const struct sim_node *node)
 }
 
 /* Whether the node can replicate and vote, now or after it has started and repaired its log. */
-static bool is_able(const struct sim *sim, uint32_t number, bool with_snapshots)
+static bool is_able(const struct sim *sim, uint32_t number)
 {
     const struct sim_node *node = &sim->nodes[number];
     if ((sim->cut_off >> number & 1) != 0 || rollback_excludes(sim, number)) {
@@ -196,7 +168,7 @@ static bool is_able(const struct sim *sim, uint32_t number, bool with_snapshots)
     case SIM_UP:
         break;
     }
-    return (with_snapshots || !stays_behind(sim, node)) && may_vote(sim, node);
+    return may_vote(sim, node);
 }
 
 /* Whether a node within the leader's reach knows that the first entry is committed. Until then the
@@ -215,14 +187,13 @@ static bool first_commit_is_known(const struct sim *sim)
     return false;
 }
 
-/* Whether enough nodes for a quorum are able to work. `with_snapshots` includes those that stay
- * behind. */
-static bool quorum_is_possible(const struct sim *sim, bool with_snapshots)
+/* Whether enough nodes for a quorum are able to work. */
+static bool quorum_is_possible(const struct sim *sim)
 {
     uint64_t able = 0;
     bool all_are_able = true;
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        able |= (uint64_t)is_able(sim, i, with_snapshots) << i;
+        able |= (uint64_t)is_able(sim, i) << i;
         all_are_able = all_are_able && ((able >> i & 1) != 0 || !members_include(sim, i));
     }
     return members_allow_quorum(sim, able) && !members_election_is_blocked(sim, able) &&
@@ -276,32 +247,14 @@ static bool is_past_loss(const struct sim *sim, uint32_t number, uint64_t lost_i
            log_find_index(log, node->commit_index + 1).index > lost_index;
 }
 
-/* Whether broken links leave the leader a quorum only with nodes that stay behind. Their replies
- * keep it from stepping down (rule B5), although it can commit nothing. */
-static bool leader_needs_nodes_behind(const struct sim *sim)
-{
-    if (sim->cut_off == 0 || sim_newest_leader(sim, SIM_NODES_MAX) == SIM_NODES_MAX) {
-        return false;
-    }
-    uint64_t answering = 0;
-    uint64_t behind = 0;
-    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        const bool answers = sim->nodes[i].state == SIM_UP && reaches_leader(sim, i);
-        answering |= (uint64_t)answers << i;
-        behind |= (uint64_t)(answers && stays_behind(sim, &sim->nodes[i])) << i;
-    }
-    return members_allow_quorum(sim, answering) && !members_allow_quorum(sim, answering & ~behind);
-}
-
 bool liveness_is_possible(const struct sim *sim)
 {
     uint64_t lost_index = liveness_lost_index(sim);
     uint64_t past_loss = 0;
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        past_loss |= (uint64_t)(is_past_loss(sim, i, lost_index) && is_able(sim, i, false)) << i;
+        past_loss |= (uint64_t)(is_past_loss(sim, i, lost_index) && is_able(sim, i)) << i;
     }
-    return quorum_is_possible(sim, false) && !leader_needs_nodes_behind(sim) &&
-           (lost_index == 0 || members_allow_quorum(sim, past_loss));
+    return quorum_is_possible(sim) && (lost_index == 0 || members_allow_quorum(sim, past_loss));
 }
 
 void liveness_print(const struct sim *sim)
@@ -413,7 +366,7 @@ void liveness_prove(struct sim *sim)
             sim->totals->covers.liveness_skipped += !sim->is_live;
             return;
         }
-        if (running_count(sim) > 0 && sim->commit_index > 0 && !quorum_is_possible(sim, false)) {
+        if (running_count(sim) > 0 && sim->commit_index > 0 && !quorum_is_possible(sim)) {
             break;
         }
     }
@@ -423,6 +376,4 @@ void liveness_prove(struct sim *sim)
         liveness_fail(sim);
     }
     sim->totals->covers.liveness_skipped++;
-    sim->totals->covers.needs_snapshot +=
-        !quorum_is_possible(sim, false) && quorum_is_possible(sim, true);
 }

@@ -10,9 +10,6 @@ static void check_portion(struct sim *sim, const uint8_t *entry, const struct po
 {
     const struct entry_header *header = entry_header_of(entry);
     const struct sim_committed *before = &sim->committed[header->index - 1];
-    if (sim->committed[header->commit_index].level < LEVEL_LARGE) {
-        sim_violation(sim, "entry %lu has a portion below its feature level", header->index);
-    }
     if (portion_is_first(portion) == before->is_joined ||
         (before->is_joined && before->term != header->term)) {
         sim_violation(sim, "the portion of entry %lu does not fit the entry before", header->index);

@@ -5,14 +5,9 @@
  */
 #include "tests/sim/sim.h"
 
-/* Below LEVEL_MEMBERS a snapshot lacks the index of its configuration, and the voters never change.
- */
 static bool members_go_back(const struct kept_members *last, const struct kept_members *next)
 {
-    bool lacks_index =
-        next->committed_index == 0 && next->committed_voters == last->committed_voters;
-    return last->log_id == next->log_id && next->committed_index < last->committed_index &&
-           !lacks_index;
+    return last->log_id == next->log_id && next->committed_index < last->committed_index;
 }
 
 /* The name of a member of struct superblock that has fallen; NULL: none has. */

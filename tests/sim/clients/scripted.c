@@ -386,11 +386,6 @@ void scripted_receive(struct sim *sim, uint32_t number, const struct sim_frame *
     if (decoded.header.kind == WIRE_TRANSFER_REPLY) {
         return;
     }
-    if (decoded.header.kind == WIRE_UPGRADE_REPLY) {
-        uint8_t outcome = decoded.upgrade_reply.outcome;
-        sim->totals->covers.levels_refused += outcome == WIRE_UPGRADE_OLDER;
-        return;
-    }
     struct sim_client *client = &sim->clients[number];
     bool open = decoded.header.kind == WIRE_OPEN_REPLY;
     uint8_t status = open ? decoded.open_reply.status : decoded.reply.status;

@@ -108,7 +108,7 @@ struct lasting_faults {
     raft_set damaged;
     raft_set latent;    /* They are damaged, but without a scrubber they need not find that. */
     raft_set shortened; /* They have a vote threshold. */
-    raft_set behind;    /* They need a snapshot, which the feature level does not allow. */
+    raft_set behind;    /* They run, and cannot get every new entry. */
 };
 
 static struct lasting_faults find_faults(const struct sim *sim)

@@ -82,7 +82,6 @@ struct sim_fault {
     uint32_t percent; /* Of the seeds that draw it. */
     uint64_t implies; /* Faults (bit = kind) that come with it. */
     bool needs_three_nodes;
-    bool needs_new_version; /* The nodes get that early. */
     enum sim_period period;
     uint32_t weight_min; /* Both 0: it has no action, and the weight 1. */
     uint32_t weight_max;
@@ -139,8 +138,7 @@ bool ports_has_kept(const struct sim_node *node, const struct nic_send *send);
 /* upsets.c */
 /* The client is about to be polled, at this time of its own clock. */
 void upsets_strike(struct sim *sim, struct client *client, uint64_t now_ns);
-/* The path is large when the writer makes a request, and small when it repeats one. The writer
- * forgets the version while a request is interrupted. */
+/* The path is large when the writer makes a request, and small when it repeats one. */
 void upsets_aim(struct sim *sim, struct writer *writer);
 
 /* flood.c */

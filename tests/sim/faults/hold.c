@@ -119,7 +119,7 @@ static void settle(struct sim *sim)
     struct prng *prng = &sim->random_mode;
     const bool has_retention = sim->swarm.retention_bytes != 0 || sim->swarm.retention_age_ns != 0;
     archivers.stalled_until_ns = 0; /* A drawn stall ends with the other faults. */
-    if (!has_retention || !upgrade_is_done(sim) || prng_below(prng, 2) == 0) {
+    if (!has_retention || !sim_is_founded(sim) || prng_below(prng, 2) == 0) {
         return;
     }
     archivers.stalled_until_ns = SIM_NEVER;
@@ -141,7 +141,6 @@ const struct sim_fault hold_fault = {
     .flag = "--hold",
     .help = "archivers hold the retention, and stall until the log is full",
     .percent = 12,
-    .needs_new_version = true,
     .period = SIM_BY_STEPS,
     .weight_min = 40,
     .weight_max = 400,

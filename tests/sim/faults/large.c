@@ -50,7 +50,6 @@ const struct sim_fault large_fault = {
     .flag = "--large",
     .help = "programs append large batches, and leaders fail within them",
     .percent = 10,
-    .needs_new_version = true,
     .prepare = prepare,
     .watch = watch,
     .verify = large_goal_prove,

@@ -127,7 +127,6 @@ void stray_node_start(struct sim *sim, uint64_t isolated_ns)
     link_open(sim, &stray->nic, stray->number, sim->swarm.frame_bytes[stray->number]);
     stray->nic.nic.self = stray_node_address(sim);
     node_configure(sim, stray->number, stray->listed_ports, &config);
-    config.level_newest = 0;
     config.wall_clock = clocks_of_stray();
     stray->replica = replica_create(&stray->mem, &config, &stray->nic.nic, &stray->disk.disk);
     if (replica_open(stray->replica, sim->now_ns, &fault) != 0) {

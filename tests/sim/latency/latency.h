@@ -89,9 +89,9 @@ struct application {
     struct application_config config;
     struct sim *sim;
     struct sim_nic nic;
-    struct thole *client;        /* NULL: it has stopped, or is a flood. */
-    struct thole_reader *reader; /* With config.reads_large. */
-    uint32_t life;               /* Counts its planned polls. Only the last one counts. */
+    struct thole *client; /* NULL: it has stopped, or is a flood. */
+    struct thole_reader *reader;
+    uint32_t life; /* Counts its planned polls. Only the last one counts. */
     uint64_t wake_ns;
     uint64_t due_ns;      /* Of its next record; SIM_NEVER: none is due. */
     uint64_t next_offset; /* Its next record has at least this one. */

@@ -105,11 +105,9 @@ static bool is_failure_true(const struct library *library, const struct thole_ea
     if (model->failed == 0) {
         return offset == THOLE_NO_OFFSET && early->reason == THOLE_NONE;
     }
-    const enum thole_reason given_up =
-        library->lacks_unconfirmed ? THOLE_UNSUPPORTED : THOLE_UNCONFIRMED;
     return offset == model->failure.offset && early->failed_sequence == model->failure.sequence &&
            early->reason == model->reason &&
-           (early->reason == given_up || early->reason == THOLE_MOVED ||
+           (early->reason == THOLE_UNCONFIRMED || early->reason == THOLE_MOVED ||
             early->reason == THOLE_FENCED);
 }
 

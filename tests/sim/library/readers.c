@@ -26,7 +26,7 @@ static uint64_t draw_time(struct library *library)
                : sim->offsets[library_draw(library, sim->offset_end)].time_ns;
 }
 
-struct thole_range readers_draw_range(struct library *library)
+static struct thole_range draw_range(struct library *library)
 {
     const struct sim *sim = library->sim;
     const uint64_t starts[] = {THOLE_START, THOLE_END, sim->offset_end + 1,
@@ -62,7 +62,7 @@ open_reader(struct library *library, struct library_reader *reader, struct thole
 /* Continue behind a record that was read, and name it rightly or wrongly. */
 static void resume_reader(struct library *library, struct library_reader *reader)
 {
-    const struct thole_range drawn = readers_draw_range(library);
+    const struct thole_range drawn = draw_range(library);
     open_reader(library, reader,
                 (struct thole_range){sizeof drawn, library->read_end, .node = drawn.node,
                                      .follow = drawn.follow, .stale = drawn.stale,
@@ -109,7 +109,7 @@ void readers_act(struct library *library)
     if (reader->handle == NULL && choice < 2 && library->read_end != 0) {
         resume_reader(library, reader);
     } else if (reader->handle == NULL) {
-        open_reader(library, reader, readers_draw_range(library));
+        open_reader(library, reader, draw_range(library));
     } else if (choice < 2) {
         library->sim->totals->covers.library_reads_closed++;
         close_reader(reader);
@@ -198,9 +198,8 @@ static int find_offsets(struct library *library, struct library_reader *reader)
     return 0;
 }
 
-void readers_check_item(struct library *library,
-                        struct library_reader *reader,
-                        const struct thole_item *item)
+static void
+check_item(struct library *library, struct library_reader *reader, const struct thole_item *item)
 {
     struct sim *sim = library->sim;
     if (item->offset != reader->next || item->offset >= min_u64(reader->end, sim->offset_end) ||
@@ -240,9 +239,8 @@ static bool has_passed_trimmed_period(const struct library *library,
            sim->offsets[reader->next].time_ns >= reader->range.until_ns;
 }
 
-bool readers_have_cause(const struct library *library,
-                        const struct library_reader *reader,
-                        int result)
+static bool
+has_cause(const struct library *library, const struct library_reader *reader, int result)
 {
     const struct thole_range *range = &reader->range;
     bool may_be_beyond_end = range->from < THOLE_END && range->from > reader->floor &&
@@ -275,31 +273,39 @@ bool readers_have_cause(const struct library *library,
 
 /* ---- Taking records. ---- */
 
-/* Returns how many records it has taken, or like thole_reader_next(). */
-static int take(struct library *library, struct library_reader *reader)
+/* Returns how many records `items` has, or like thole_reader_next(). */
+static int
+take(const struct library_reader *reader, int timeout_ms, const struct thole_item **items)
 {
     static uint8_t data[THOLE_LARGE_RECORD_BYTES_MAX];
     static struct thole_item copies[COPY_RECORDS];
     const struct thole_buffer buffer = {copies, data, sizeof copies[0], COPY_RECORDS,
                                         reader->range.large ? sizeof data : THOLE_RECORD_BYTES_MAX};
-    const struct thole_item *items = copies;
-    uint64_t taken = reader->has_delivered ? reader->next : 0;
-    int count = reader->copies ? thole_reader_copy(reader->handle, taken, &buffer, THOLE_NO_POLL)
-                               : thole_reader_next(reader->handle, &items, THOLE_NO_POLL);
-    for (int i = 0; i < count; i++) {
-        readers_check_item(library, reader, &items[i]);
-    }
-    return count;
+    const uint64_t taken = reader->has_delivered ? reader->next : 0;
+    *items = copies;
+    return reader->copies ? thole_reader_copy(reader->handle, taken, &buffer, timeout_ms)
+                          : thole_reader_next(reader->handle, items, timeout_ms);
 }
 
-static void collect(struct library *library, struct library_reader *reader)
+/* The program may use only some copies, and the next call must then offer the others again. */
+static void check_items(struct library *library,
+                        struct library_reader *reader,
+                        const struct thole_item *items,
+                        int count)
 {
-    int result = reader->has_delivered ? 0 : find_offsets(library, reader);
-    for (bool has_more = result == 0; has_more; has_more = result > 0) {
-        result = take(library, reader);
+    if (count > 1 && library_draw(library, 4) == 0) {
+        count = 1 + (int)library_draw(library, (uint64_t)count);
     }
+    for (int i = 0; i < count; i++) {
+        check_item(library, reader, &items[i]);
+    }
+}
+
+/* A call has returned no record. */
+static void check_result(struct library *library, struct library_reader *reader, int result)
+{
     const bool breaks_batch = reader->is_in_batch && result != 0 && reader->next < reader->end;
-    if (!readers_have_cause(library, reader, result) || breaks_batch) {
+    if (!has_cause(library, reader, result) || breaks_batch) {
         sim_violation(library->sim, "a reader of the library returns %d at offset %" PRIu64 "%s",
                       result, reader->next, reader->is_in_batch ? ", within a batch" : "");
     }
@@ -308,6 +314,56 @@ static void collect(struct library *library, struct library_reader *reader)
     covers->library_reads_timed_out += result == -ETIMEDOUT;
     if (result != -EINPROGRESS && result != -ETIMEDOUT) {
         close_reader(reader);
+    }
+}
+
+static void collect(struct library *library, struct library_reader *reader)
+{
+    int result = reader->has_delivered ? 0 : find_offsets(library, reader);
+    for (bool has_more = result == 0; has_more; has_more = result > 0) {
+        const struct thole_item *items = nullptr;
+        result = take(reader, THOLE_NO_POLL, &items);
+        check_items(library, reader, items, result);
+    }
+    check_result(library, reader, result);
+}
+
+/* Wait for a reader's bounds, or for its next records. Returns whether it has got them. */
+static bool wait_once(struct library *library, struct library_reader *reader)
+{
+    const bool wants_bounds = !reader->has_bounds;
+    const int timeout_ms = waits_draw_timeout_ms(library);
+    struct thole_bounds bounds = {.size = sizeof bounds};
+    const struct thole_item *items = nullptr;
+    waits_begin(library);
+    const int result = wants_bounds ? thole_reader_bounds(reader->handle, &bounds, timeout_ms)
+                                    : take(reader, timeout_ms, &items);
+    if (!waits_end(library, result)) {
+        return false;
+    }
+    if (result == -EINPROGRESS && !waits_has_lasted(library, timeout_ms)) {
+        sim_violation(library->sim, "a reader of the library ends its wait too early");
+    }
+    if (!reader->has_delivered) {
+        (void)find_offsets(library, reader); /* It fails only if the call above has. */
+    }
+    if (result < 0 || (result == 0 && !wants_bounds)) {
+        check_result(library, reader, result);
+        return false;
+    }
+    check_items(library, reader, items, result);
+    library->sim->totals->covers.library_awaited_records += (uint64_t)result;
+    return true;
+}
+
+void readers_wait(struct library *library)
+{
+    struct library_reader *reader = &library->readers[library_draw(library, LIBRARY_READERS_FEW)];
+    if (reader->handle == nullptr) {
+        open_reader(library, reader, draw_range(library));
+    }
+    reader->is_paused = false;
+    while (wait_once(library, reader) && library_draw(library, 4) > 0) {
     }
 }
 

@@ -145,17 +145,16 @@ void time_check_entry(struct sim *sim, const uint8_t *entry)
 {
     const struct entry_header *header = entry_header_of(entry);
     uint64_t before_ns = sim->clocks.times_ns[header->index - 1];
-    bool has_times = sim->committed[header->index].level >= LEVEL_TIME;
     sim->clocks.times_ns[header->index] = header->time_ns;
     follow_offsets(&sim->clocks, entry);
     if (header->time_ns < before_ns) {
         sim_violation(sim, "the time of entry %lu decreases", header->index);
     }
-    if (has_times ? header->record_count > 0 && header->time_ns == 0 : header->time_ns != 0) {
-        sim_violation(sim, "the time of entry %lu contradicts the feature level", header->index);
+    if (header->record_count > 0 && header->time_ns == 0) {
+        sim_violation(sim, "the records of entry %lu have no time", header->index);
     }
     const struct sim_creation *creation = creation_of(sim, header->index);
-    if (creation == NULL || !has_times) {
+    if (creation == NULL) {
         return;
     }
     sim->totals->covers.times_stood += header->record_count > 0 && header->time_ns == before_ns;
