@@ -173,7 +173,6 @@ bool identity_is_misled(struct sim *sim, struct sim_program *program)
 {
     struct sim_knowledge *knowledge = &program->knowledge;
     uint64_t log_id = client_log(program->client)->log.log_id;
-    knowledge->met_log_without_id |= client_log_number(program->client) != 0 && log_id == 0;
     if (log_id != 0 && sim->members.applied.log_id != 0 && log_id != sim->members.applied.log_id &&
         !knowledge->is_misled) {
         const char *objection = find_objection(sim, program);

@@ -41,15 +41,13 @@ static bool owns_epoch(const struct library *library)
     return stream != NULL && !stream->ended && stream->epoch == held->epoch;
 }
 
-/* A client may take a log for another one if it knows only its stores. A full log refuses a
- * renewal. */
+/* A full log refuses a renewal. */
 static bool may_have_lost(const struct library *library)
 {
     struct thole_session session;
     thole_session(library->client, &session);
     return library->now_ns >= library->lock.until_ns || session.stopped != THOLE_NONE ||
-           !owns_epoch(library) || library->met_log_without_id ||
-           library->client->lock.swap.reply.status == WIRE_FULL;
+           !owns_epoch(library) || library->client->lock.swap.reply.status == WIRE_FULL;
 }
 
 static void check_holder(struct library *library, uint64_t left_ns)

@@ -26,6 +26,22 @@ static uint64_t draw_time(struct library *library)
                : sim->offsets[library_draw(library, sim->offset_end)].time_ns;
 }
 
+/* No limit, or a time that the log will soon reach. */
+static uint64_t draw_later_time(struct library *library)
+{
+    const struct sim *sim = library->sim;
+    return sim->offset_end == 0 || library_draw(library, 2) == 0
+               ? 0
+               : sim->offsets[sim->offset_end - 1].time_ns +
+                     library_draw(library, sim->swarm.election_max_ns);
+}
+
+/* The bounds of such a reader may lie before its period. */
+static bool follows_period(const struct thole_range *range)
+{
+    return range->follow && (range->since_ns != 0 || range->until_ns != 0);
+}
+
 static struct thole_range draw_range(struct library *library)
 {
     const struct sim *sim = library->sim;
@@ -43,6 +59,10 @@ static struct thole_range draw_range(struct library *library)
         range.since_ns = draw_time(library);
         range.until_ns = draw_time(library);
         range.accept_trimmed = library_draw(library, 2) == 0;
+    } else if (range.node == 0 && library_draw(library, 2) == 0) {
+        range.since_ns = draw_later_time(library);
+        range.until_ns = draw_later_time(library);
+        range.accept_trimmed = true;
     }
     return range;
 }
@@ -67,6 +87,7 @@ static void resume_reader(struct library *library, struct library_reader *reader
                 (struct thole_range){sizeof drawn, library->read_end, .node = drawn.node,
                                      .follow = drawn.follow, .stale = drawn.stale,
                                      .large = sim_has(library->sim, FAULT_LARGE)});
+    reader->first = library->read_end;
     reader->next = library->read_end;
     reader->expects_other_record = library_draw(library, 2) == 0;
     const uint64_t error = reader->expects_other_record ? 1ull << 63 : 0;
@@ -192,10 +213,41 @@ static int find_offsets(struct library *library, struct library_reader *reader)
     reader->must_fail =
         bounds.may_lack_records && !range->accept_trimmed && range->from >= bounds.start;
     reader->next = from > lowest + range->last ? from - range->last : lowest;
+    reader->first = reader->next;
     reader->end = min_u64(range->follow ? SIM_NEVER : bounds.period_end,
                           range->count == 0 ? SIM_NEVER : reader->next + range->count);
     reader->has_bounds = true;
     return 0;
+}
+
+/* The first offset with at least this time, or else the end of the log. */
+static uint64_t offset_of_time(const struct sim *sim, uint64_t time_ns)
+{
+    uint64_t low = 0;
+    for (uint64_t high = sim->offset_end; low < high;) {
+        const uint64_t middle = (low + high) / 2;
+        if (sim->offsets[middle].time_ns < time_ns) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* The log may have reached the ends of a tail's period by now. */
+static void follow_period(const struct sim *sim, struct library_reader *reader)
+{
+    const struct thole_range *range = &reader->range;
+    if (!reader->has_bounds || !follows_period(range)) {
+        return;
+    }
+    if (!reader->has_delivered) {
+        reader->next = max_u64(offset_of_time(sim, range->since_ns), reader->next);
+        reader->end = range->count == 0 ? SIM_NEVER : reader->next + range->count;
+    }
+    const uint64_t end = range->until_ns != 0 ? offset_of_time(sim, range->until_ns) : SIM_NEVER;
+    reader->end = min_u64(end < sim->offset_end ? end : SIM_NEVER, reader->end);
 }
 
 static void
@@ -256,16 +308,16 @@ has_cause(const struct library *library, const struct library_reader *reader, in
                                     library->program->writing.timeout_ns);
     case -ERANGE:
         return may_be_beyond_end || (has_all && reader->must_fail) ||
-               reader->next < library->sim->clocks.trimmed_offset;
+               (reader->has_delivered ? reader->next : reader->first) <
+                   library->sim->clocks.trimmed_offset;
     case -EMSGSIZE:
         library->sim->totals->covers.large_too_large++;
         return !range->large &&
                (library->sim->offsets[reader->next].payload & SIM_PAYLOAD_LARGE) != 0;
     case -EACCES:
         return library_may_be_denied(library);
-    case -ESTALE: /* Only its stores identify such a log, and all may have been replaced. */
-        return reader->expects_other_record || library->program->writing.has_met_new_log ||
-               (library->met_log_without_id && library->sim->swarm.founder_count != 0);
+    case -ESTALE:
+        return reader->expects_other_record || library->program->writing.has_met_new_log;
     default:
         return false;
     }
@@ -296,6 +348,7 @@ static void check_items(struct library *library,
     if (count > 1 && library_draw(library, 4) == 0) {
         count = 1 + (int)library_draw(library, (uint64_t)count);
     }
+    follow_period(library->sim, reader);
     for (int i = 0; i < count; i++) {
         check_item(library, reader, &items[i]);
     }
@@ -304,6 +357,7 @@ static void check_items(struct library *library,
 /* A call has returned no record. */
 static void check_result(struct library *library, struct library_reader *reader, int result)
 {
+    follow_period(library->sim, reader);
     const bool breaks_batch = reader->is_in_batch && result != 0 && reader->next < reader->end;
     if (!has_cause(library, reader, result) || breaks_batch) {
         sim_violation(library->sim, "a reader of the library returns %d at offset %" PRIu64 "%s",
@@ -385,7 +439,9 @@ void readers_set_goals(struct library *library)
     }
     readers_collect(library); /* Records that have arrived already are no progress. */
     for (uint32_t i = 0; i < library->reader_count; i++) {
-        library->readers[i].has_goal = true;
+        /* The times of the log may stand still for years, after a step of the clocks. */
+        struct library_reader *reader = &library->readers[i];
+        reader->has_goal = reader->has_delivered || !follows_period(&reader->range);
     }
 }
 
