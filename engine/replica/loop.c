@@ -112,7 +112,7 @@ static uint64_t commit_deadline_ns(const struct replica *r)
 /* The peers whose reports a part needs now. */
 static raft_set wanted_reports(const struct replica *r)
 {
-    return replica_bootstrap_wanted(r) | replica_levels_wanted(r) | replica_sizes_wanted(r) |
+    return replica_bootstrap_wanted(r) | replica_renewals_wanted(r) | replica_sizes_wanted(r) |
            replica_full_wanted(r) | replica_leader_wanted(r, r->loop->queried_ns);
 }
 

@@ -97,6 +97,19 @@ change_position(struct world *w, enum wire_position_action action, struct reader
     return (enum wire_position_outcome)w->position_reply.outcome;
 }
 
+enum wire_trim_outcome trim_before(struct world *w, uint64_t before)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_TRIM, .token = 1}, .trim = {before}};
+    w->trim_reply.outcome = WIRE_TRIM_IN_PROGRESS;
+    for (uint32_t i = 0; i < 300 && w->trim_reply.outcome == WIRE_TRIM_IN_PROGRESS; i++) {
+        if (status_of(w, i % WORLD_NODES).role == RAFT_LEADER) {
+            world_ask(w, i % WORLD_NODES, &frame);
+        }
+        world_run_by(w, 20, WORLD_MS);
+    }
+    return (enum wire_trim_outcome)w->trim_reply.outcome;
+}
+
 void check_serves_reads(struct world *w, uint64_t end_offset)
 {
     struct wire_frame read = {.header = {.kind = WIRE_READ, .token = 1}, .read.linearizable = true};

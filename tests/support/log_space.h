@@ -38,6 +38,9 @@ void use_room_for_elections(struct world *w);
 enum wire_position_outcome
 change_position(struct world *w, enum wire_position_action action, struct reader_position reader);
 
+/* Repeat the request, as `thole trim` does. */
+enum wire_trim_outcome trim_before(struct world *w, uint64_t before);
+
 /* Check that the leader answers what a backup needs: a linearizable read, sessions and positions.
  */
 void check_serves_reads(struct world *w, uint64_t end_offset);

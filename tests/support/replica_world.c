@@ -186,14 +186,6 @@ struct world *world_open_window(uint64_t window_bytes)
     return w;
 }
 
-struct world *world_open_levels(const uint32_t levels[WORLD_NODES])
-{
-    struct world *w = world_new(SCRUB_BYTES_PER_S, 100ull * WORLD_MS);
-    memcpy(w->levels, levels, sizeof w->levels);
-    world_begin(w, FRAME_BYTES_USUAL, 0, equal_disks);
-    return w;
-}
-
 struct world *
 world_open_scrub(uint32_t frame_bytes_max, uint64_t scrub_bytes_per_s, uint64_t scrub_every_ns)
 {

@@ -41,7 +41,7 @@ struct world {
     struct replica *replica[WORLD_NODES];
     struct replica_config config[WORLD_NODES];
     raft_set members[WORLD_NODES]; /* What each configuration file lists; 0: all nodes. */
-    uint32_t levels[WORLD_NODES];  /* The newest feature level of each node; 0: LEVEL_NEWEST. */
+    uint32_t levels[WORLD_NODES];  /* The level that each reports as known; 0: LEVEL_NEWEST. */
     uint64_t segment_bytes[WORLD_NODES]; /* 0: SEGMENT_BYTES_MIN. */
     uint64_t window_bytes;               /* 0: WRITE_WINDOW_BYTES. */
     uint64_t scrub_bytes_per_s;
@@ -99,9 +99,6 @@ struct world *world_open_segments(uint64_t retention_bytes,
 
 /* The same, with the members that the configuration file of each node lists. */
 struct world *world_open_members(const raft_set members[WORLD_NODES]);
-
-/* The same, with the newest feature level that each node knows. */
-struct world *world_open_levels(const uint32_t levels[WORLD_NODES]);
 
 /* The same, with another window of writes. */
 struct world *world_open_window(uint64_t window_bytes);

@@ -90,8 +90,8 @@ const struct peer_report *replica_peer_report(const struct replica *r, uint8_t p
 uint32_t replica_peer_level(const struct replica *r, uint8_t peer);
 /* Those of `peers` whose reports are recent. All reports are renewed for some time from now on. */
 raft_set replica_require_reports(struct replica *r, raft_set peers);
-/* The peers to query because their feature levels are needed. */
-raft_set replica_levels_wanted(const struct replica *r);
+/* The peers to query for that, or for the cluster's first entry. */
+raft_set replica_renewals_wanted(const struct replica *r);
 /* The leader that this node follows, unless it has reported since that time. */
 raft_set replica_leader_wanted(const struct replica *r, uint64_t since_ns);
 /* Query the `wanted` peers if the deadline below has come. Returns the number of frames. */
@@ -186,8 +186,8 @@ bool replica_voters_agree(const struct replica *r);
 void replica_bootstrap_poll(struct replica *r);
 /* The peers to query because the log is empty, and the voters do not agree yet. */
 raft_set replica_bootstrap_wanted(const struct replica *r);
-/* The feature level for the cluster's first entry; 0: not known yet. */
-uint32_t replica_level_first(const struct replica *r);
+/* Whether the retentions for the cluster's first entry are known. */
+bool replica_voters_have_reported(const struct replica *r);
 /* Voters that the leader needs before it can create that entry, or that lack it on disk. */
 raft_set replica_bootstrap_waits_for(const struct replica *r);
 /* Begin without a voter of replica_missing(), whose log was never opened. */

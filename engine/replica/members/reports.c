@@ -52,12 +52,12 @@ raft_set replica_require_reports(struct replica *r, raft_set peers)
     return reported;
 }
 
-raft_set replica_levels_wanted(const struct replica *r)
+raft_set replica_renewals_wanted(const struct replica *r)
 {
     bool is_required = r->context.now_ns < r->members->queries.wanted_ns;
-    bool chooses_level = UNLIKELY(!raft_bootstrapped(r->raft)) && raft_last(r->raft).index == 0 &&
-                         replica_level_newest(r) > LEVEL_FIRST && !raft_is_joining(r->raft);
-    return is_required || chooses_level ? stale_peers(r) : 0;
+    bool is_founding = UNLIKELY(!raft_bootstrapped(r->raft)) && raft_last(r->raft).index == 0 &&
+                       !raft_is_joining(r->raft);
+    return is_required || is_founding ? stale_peers(r) : 0;
 }
 
 raft_set replica_leader_wanted(const struct replica *r, uint64_t since_ns)

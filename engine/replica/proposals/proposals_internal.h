@@ -5,7 +5,8 @@
 #include "engine/replica/proposals/proposals.h"
 
 /* No-ops leave room for a trim and a client entry. */
-#define UNCOMMITTED_NOOPS_MAX (UNCOMMITTED_CLIENT_FIRST_MAX - UNCOMMITTED_SPARE)
+#define UNCOMMITTED_NOOPS_MAX 14u
+static_assert(UNCOMMITTED_NOOPS_MAX + UNCOMMITTED_SPARE <= UNCOMMITTED_CLIENT_MAX);
 
 /* A transfer of leadership that waits until its target is ready. */
 struct transfer_request {
@@ -20,11 +21,10 @@ struct transfer_request {
 
 struct proposals_state {
     struct transfer_request transfer;
-    uint64_t noop_term;        /* The no-op of this term is due, but had no room yet. */
-    uint64_t unsettled_index;  /* That no-op, if it does not name all changes as committed. */
-    uint64_t trim_index;       /* The next trim waits until this entry is committed. */
-    uint64_t readdress_ns;     /* When a leader next compares the addresses with its file. */
-    struct wire_upgrade raise; /* The feature level to propose; level 0: none. */
+    uint64_t noop_term;       /* The no-op of this term is due, but had no room yet. */
+    uint64_t unsettled_index; /* That no-op, if it does not name all changes as committed. */
+    uint64_t trim_index;      /* The next trim waits until this entry is committed. */
+    uint64_t readdress_ns;    /* When a leader next compares the addresses with its file. */
 };
 
 /* proposals.c */
@@ -60,7 +60,7 @@ bool replica_propose_addresses(struct replica *r);
 
 /* feature_level.c */
 
-/* The configuration that raises the level, if one can be proposed now. */
-MUST_USE bool replica_level_raise(struct replica *r, struct raft_configuration *configuration);
+/* Leader: raise a level below LEVEL_SERVED. False: that is not needed, or not possible yet. */
+bool replica_propose_level(struct replica *r);
 
 #endif

@@ -67,9 +67,6 @@ struct batcher_limits {
     bool trims_once;      /* `trims` is set only because an operator's trim is in progress. */
     bool is_held;         /* A retention by size cannot make room before an archiver advances. */
     bool awaits_archiver; /* Its advance will make room, and it is not stalled. */
-    /* The feature level at the end of the log. It decides whether entries get times, and whether
-     * batches are marked. */
-    uint32_t last_level;
 };
 
 /* The large batch whose portions enter the log. Its request is staging.cut. */

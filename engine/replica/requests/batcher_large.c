@@ -82,7 +82,7 @@ __attribute__((noinline)) void batcher_cut(struct batcher *batcher,
     }
     /* batcher_put_portion() sets this again unless it adds the last portion. */
     cutting->is_joined = false;
-    if (batcher->limits.level < LEVEL_LARGE || is_partly_used(context, &request->head)) {
+    if (is_partly_used(context, &request->head)) {
         batcher_refuse_request(context, request, WIRE_BUSY);
     } else {
         batcher_decide(batcher, context, request, cutting->cutter.records);

@@ -177,9 +177,8 @@ void replica_watch_health(struct replica *r)
     r->status->stalled = stalled;
     bool has_outsiders = replica_is_alone_by_mistake(r);
     bool lacks_voters = replica_is_superseded(r) || replica_has_lost_voters(r);
-    /* From LEVEL_MEMBERS on a node with outsiders leads, so that they can be added. */
-    bool is_disputed =
-        lacks_voters || (has_outsiders && replicated_last_level(&r->replicated) < LEVEL_MEMBERS);
+    /* Once its log has begun, a node with outsiders leads, so that they can be added. */
+    bool is_disputed = lacks_voters || (has_outsiders && r->log.last.index == 0);
     r->context.refuses_appends = has_outsiders || lacks_voters || replica_is_diverged(r);
     r->fitness = judge_fitness(r, is_disputed);
     if (age_ns > DISK_DEAD_NS) {

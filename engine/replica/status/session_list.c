@@ -61,14 +61,14 @@ static bool keep_committed(const struct replica *r, struct page *page)
     return false;
 }
 
-/* A writer refuses large batches by the level of the reply. A new leader may not know yet that the
- * upgrade is committed. */
-static bool may_allow_large(const struct replica *r)
+/* A writer of version 0.9.0 refuses large batches by the level of the reply. So a leader is silent
+ * while the level is about to rise. */
+static bool level_is_rising(const struct replica *r)
 {
-    return replicated_level(&r->replicated) < LEVEL_LARGE &&
-           replicated_last_level(&r->replicated) >= LEVEL_LARGE;
+    return replicated_level(&r->replicated) < LEVEL_SERVED &&
+           (replicated_last_level(&r->replicated) >= LEVEL_SERVED ||
+            batcher_has_space(&r->batcher, &r->context));
 }
-
 void replica_list_sessions(struct replica *r,
                            const struct wire_frame *frame,
                            struct nic_address from)
@@ -87,11 +87,11 @@ void replica_list_sessions(struct replica *r,
                 page_add(&page, table, slot);
             }
         }
-        if (!keep_committed(r, &page) || may_allow_large(r)) {
+        replica_update_limits(r);
+        if (!keep_committed(r, &page) || level_is_rising(r)) {
             r->counters.frames_dropped++;
             return;
         }
-        replica_update_limits(r);
         struct wire_session *listed = r->status->sessions_page;
         /* Every path carries a reply of the base size. */
         uint32_t room_bytes = ENTRY_FRAME_BYTES_MIN - wire_head_bytes(WIRE_SESSIONS_REPLY);

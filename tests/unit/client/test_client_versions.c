@@ -131,25 +131,6 @@ static void deliver_other_frame(struct sender sender)
     deliver(sender, (struct wire_frame){.header = {.kind = WIRE_TRIM_REPLY}});
 }
 
-/* A client reads only the first STATS_REPLY of a node, so the fact must be in that one. */
-static void replicas_report_what_they_know_whatever_level_is_in_force(void **state)
-{
-    (void)state;
-    const uint32_t levels[WORLD_NODES] = {LEVEL_FIRST, LEVEL_CLIENTS - 1, LEVEL_NEWEST};
-    struct world *w = world_open_levels(levels);
-    (void)world_wait_leader(w);
-    open_client_on(&w->net, true);
-    for (uint8_t id = 1; id <= WORLD_NODES; id++) {
-        assert_false(client_negotiate(client, id, now_ns));
-        (void)replica_poll(w->replica[id - 1], w->now_ns);
-        (void)client_poll(client, now_ns);
-        assert_int_equal(client_wire_counters(client)->ok, id);
-        assert_int_equal(client_negotiate(client, id, now_ns), levels[id - 1] >= LEVEL_CLIENTS);
-    }
-    mem_close(&mem);
-    world_close(w);
-}
-
 static void client_asks_a_node_at_intervals_until_it_answers(void **state)
 {
     (void)state;
@@ -266,7 +247,6 @@ static void client_that_does_not_negotiate_asks_no_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(replicas_report_what_they_know_whatever_level_is_in_force),
         cmocka_unit_test_setup_teardown(client_asks_a_node_at_intervals_until_it_answers,
                                         open_client, close_client),
         cmocka_unit_test_setup_teardown(each_node_has_its_own_version_and_is_asked_once,

@@ -1,6 +1,5 @@
 /* test_path_size.c: the search for a frame size, and clients whose path carries less than their
  * port. */
-#include "engine/base/level.h"
 #include "engine/base/time/units.h"
 #include "engine/client/reader/fetch.h"
 #include "engine/client/writer/writer_internal.h"
@@ -117,10 +116,8 @@ static void fetch_until(struct client_world *c, struct fetch *fetch, uint64_t of
 static void reader_loses_nothing_when_its_path_shrinks(void **state)
 {
     (void)state;
-    for (uint32_t round = 0; round < 3; round++) {
-        uint32_t level = round == 2 ? LEVEL_MEMBERS : 0;
-        struct client_world *c =
-            client_world_open(world_open_levels((uint32_t[]){level, level, level}), 1, 1);
+    for (uint32_t round = 0; round < 2; round++) {
+        struct client_world *c = client_world_open(world_open(FRAME_BYTES_USUAL, 0), 1, 1);
         client_world_append(c, 600, 0);
         uint64_t count = 0;
         struct fetch fetch;
@@ -215,19 +212,6 @@ static void next_doubt_completes_a_test_that_has_lost_its_pairs(void **state)
     client_world_close(c);
 }
 
-static void writer_needs_no_probe_at_an_older_leader(void **state)
-{
-    (void)state;
-    static const uint32_t levels[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
-    struct client_world *c = client_world_open(world_open_levels(levels), 1, 1);
-    c->to_nodes_bytes = NARROW_BYTES;
-    client_world_append(c, 300, 0);
-    assert_int_equal(frame_bytes(c), ENTRY_FRAME_BYTES_MIN);
-    c->to_nodes_bytes = FRAME_BYTES_USUAL;
-    append_until_frames_have(c, FRAME_BYTES_USUAL);
-    client_world_close(c);
-}
-
 static const struct nic_ops *link_ops;
 static bool refuses_fragments;
 
@@ -302,7 +286,6 @@ int main(void)
         cmocka_unit_test(reader_that_changes_nodes_finds_that_its_paths_are_narrow),
         cmocka_unit_test(slow_reader_doubts_its_path_within_seconds),
         cmocka_unit_test(next_doubt_completes_a_test_that_has_lost_its_pairs),
-        cmocka_unit_test(writer_needs_no_probe_at_an_older_leader),
         cmocka_unit_test(
             interrupted_fragments_with_a_condition_become_one_frame_for_an_older_leader),
     };

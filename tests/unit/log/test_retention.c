@@ -97,27 +97,6 @@ static void smaller_log_of_known_size_gets_all_the_room_that_it_needs_at_once(vo
     assert_int_equal(retention_limit(&retention, &view), 0); /* Before any voter has followed. */
 }
 
-/* A member lacks entries from this position on; the voters in step have all. */
-static struct retention_needs need(uint64_t position)
-{
-    return (struct retention_needs){.members = position, .in_step = UINT64_MAX};
-}
-
-static void entries_that_a_voter_in_step_lacks_are_kept_for_longer(void **state)
-{
-    (void)state;
-    struct retention retention = begin(6 * SEGMENT);
-    struct retention_view view = view_at(1, 4 * SEGMENT, 0, RING / 2);
-    view.ring_bytes = RING / 2;
-    const struct retention_needs needs = {.members = PAGE_BYTES, .in_step = PAGE_BYTES};
-    uint64_t limit = retention_limit(&retention, &view);
-    assert_true(limit >= SEGMENT);
-    assert_int_equal(retention_held(&retention, &view, limit, needs), PAGE_BYTES);
-    view.end_position = RING; /* This log is full, too. */
-    limit = retention_limit(&retention, &view);
-    assert_true(retention_held(&retention, &view, limit, needs) > 2 * SEGMENT);
-}
-
 static void entries_that_a_member_lacks_are_kept_while_there_is_room(void **state)
 {
     (void)state;
@@ -125,11 +104,11 @@ static void entries_that_a_member_lacks_are_kept_while_there_is_room(void **stat
     struct retention_view view = view_at(1, 5 * SEGMENT, 0, RING);
     uint64_t limit = retention_limit(&retention, &view);
     assert_int_equal(limit, 3 * SEGMENT);
-    assert_int_equal(retention_held(&retention, &view, limit, need(4 * SEGMENT)), limit);
-    assert_int_equal(retention_held(&retention, &view, limit, need(SEGMENT)), SEGMENT);
+    assert_int_equal(retention_held(&retention, &view, limit, 4 * SEGMENT), limit);
+    assert_int_equal(retention_held(&retention, &view, limit, SEGMENT), SEGMENT);
     view.end_position = RING;
     limit = retention_limit(&retention, &view);
-    uint64_t held = retention_held(&retention, &view, limit, need(SEGMENT));
+    uint64_t held = retention_held(&retention, &view, limit, SEGMENT);
     assert_int_equal(held, 2 * SEGMENT + ENTRY_BYTES_MAX + LOG_RESERVE_BYTES);
 }
 
@@ -157,7 +136,6 @@ int main(void)
         cmocka_unit_test(voter_that_follows_a_trim_late_causes_no_other_trim),
         cmocka_unit_test(smaller_log_loses_its_oldest_segment_earlier),
         cmocka_unit_test(smaller_log_of_known_size_gets_all_the_room_that_it_needs_at_once),
-        cmocka_unit_test(entries_that_a_voter_in_step_lacks_are_kept_for_longer),
         cmocka_unit_test(entries_that_a_member_lacks_are_kept_while_there_is_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -121,11 +121,10 @@ static void unnamed_sessions_get_only_the_room_that_no_name_can_use(void **state
     for (uint64_t ring = 1u << 20; ring <= 32u << 20; ring += SEGMENT_BYTES_MIN) {
         uint64_t share = ring / 4 / (5 * PAGE_BYTES) * SESSIONS_RESTATED_MAX;
         table->named = sessions_names_max(&log->sessions, ring);
-        table->unnamed = sessions_unnamed_max(LEVEL_CLIENTS, ring);
+        table->unnamed = sessions_unnamed_max(ring);
         assert_int_equal(table->named, share < 10256 ? share - 256 : 10000);
         assert_int_equal(session_table_count(table), share < 18192 ? share : 18192);
         assert_true(sessions_fit(&log->sessions, ring, ring / SEGMENTS_MIN));
-        assert_int_equal(sessions_unnamed_max(LEVEL_CLIENTS - 1, ring), 256);
     }
 }
 

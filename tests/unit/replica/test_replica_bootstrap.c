@@ -1,7 +1,6 @@
 /* test_replica_bootstrap.c: the first start of a cluster: configuration files that disagree, and
  * voters that are missing.
  */
-#include "engine/base/level.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
@@ -135,27 +134,6 @@ static void cluster_of_one_with_a_record_lets_other_nodes_wait_to_be_added(void 
     world_close(w);
 }
 
-static void cluster_of_one_at_an_older_level_stops_also_after_its_first_record(void **state)
-{
-    (void)state;
-    static const raft_set lists[WORLD_NODES] = {1u << 1, ALL, ALL};
-    struct world *w = world_open_members(lists);
-    w->levels[0] = LEVEL_MEMBERS - 1;
-    world_restart(w, 0);
-    w->net.lose = lose_all_between_nodes;
-    w->net.context = w;
-    world_run_by(w, PATIENCE, STEP_NS);
-    assert_int_equal(append(w, 0, 1), WIRE_OK);
-    w->net.lose = NULL;
-    world_run_by(w, PATIENCE, STEP_NS);
-    assert_int_equal(append(w, 0, 2), WIRE_NOT_LEADER);
-    for (uint32_t node = 1; node < WORLD_NODES; node++) {
-        assert_int_equal(status_of(w, node).last_index, 0);
-        assert_int_equal(dispute_of(w, node).peer, 1);
-    }
-    world_close(w);
-}
-
 static uint32_t isolated; /* The node whose frames lose_one() drops. */
 
 static bool
@@ -229,6 +207,7 @@ static void interrupted_first_start_continues_without_the_silent_voter(void **st
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(status_of(w, leader).commit_index, 0);
     replica_note_unopened(w->replica[leader], (struct unopened_log){3, status_of(w, 2).store});
+    world_run(w, 1); /* It applies the first entry. */
     assert_int_equal(append(w, leader, 1), WIRE_OK);
     world_close(w);
 }
@@ -333,7 +312,6 @@ int main(void)
         cmocka_unit_test(interrupted_first_start_continues_without_the_silent_voter),
         cmocka_unit_test(node_that_joins_late_starts_no_second_log_with_a_wiped_node),
         cmocka_unit_test(cluster_of_one_with_a_record_lets_other_nodes_wait_to_be_added),
-        cmocka_unit_test(cluster_of_one_at_an_older_level_stops_also_after_its_first_record),
         cmocka_unit_test(cluster_of_one_accepts_no_appends_while_others_count_it_as_a_member),
         cmocka_unit_test(founding_delay_begins_again_with_each_answer_of_a_survivor),
         cmocka_unit_test(empty_nodes_neither_lead_nor_begin_a_log_without_the_permission),

@@ -1,7 +1,7 @@
 /* test_replica_clocks.c: the times that replicas stamp, and what an age trims, with wrong clocks.
  */
 #include "engine/base/level.h"
-#include "tests/support/log_space.h"
+#include "tests/support/stored_log.h"
 
 #include <string.h>
 
@@ -123,19 +123,12 @@ static uint64_t start_offset(struct world *w)
     return status_of(w, world_wait_leader(w)).log_start_offset;
 }
 
-static void records_of_an_older_level_have_no_time_and_age_from_the_upgrade_on(void **state)
+static void stored_records_without_a_time_age_from_the_raise_on(void **state)
 {
     (void)state;
-    static const uint32_t levels[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
-    struct world *w = world_open_levels(levels);
-    assert_int_equal(fill(w, 10), 10);
-    memset(w->levels, 0, sizeof w->levels);
+    struct world *w =
+        world_open_stored((struct stored_log){.level = LEVEL_TIME - 1, .record_count = 10});
     set_age(w, WORLD_NODES);
-    pass_seconds(w, AGE_S + 1);
-    assert_int_equal(stamp(w), 0);
-    while (world_ask_upgrade(w, world_wait_leader(w), LEVEL_TIME).outcome != WIRE_UPGRADE_DONE) {
-        world_run_by(w, 10, WORLD_MS);
-    }
     assert_stamps(w, 0);
     pass_seconds(w, AGE_S - 1);
     assert_int_equal(start_offset(w), 0);
@@ -359,7 +352,7 @@ int main(void)
         cmocka_unit_test(one_wrong_clock_changes_no_time_under_any_leader),
         cmocka_unit_test(new_leader_waits_briefly_for_a_third_clock_if_two_differ),
         cmocka_unit_test(times_stand_still_until_the_clocks_catch_up),
-        cmocka_unit_test(records_of_an_older_level_have_no_time_and_age_from_the_upgrade_on),
+        cmocka_unit_test(stored_records_without_a_time_age_from_the_raise_on),
         cmocka_unit_test(full_log_keeps_its_retention_clock_across_positions_and_restarts),
         cmocka_unit_test(age_counts_when_all_voters_have_it_and_frees_a_full_log),
         cmocka_unit_test(step_of_all_clocks_at_most_halves_the_age_across_restarts),

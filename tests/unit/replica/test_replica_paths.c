@@ -1,5 +1,4 @@
 /* test_replica_paths.c: a node tests its paths to its peers when a client asks. */
-#include "engine/base/level.h"
 #include "engine/raft/quorum.h"
 #include "engine/wire/layout.h"
 #include "tests/support/cmocka.h"
@@ -33,9 +32,9 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
 }
 
 /* Both ends of the path are followers. */
-static void open_path(uint32_t level, uint32_t bytes_max)
+static void open_path(uint32_t bytes_max)
 {
-    w = world_open_levels((const uint32_t[]){level, level, level});
+    w = world_open(FRAME_BYTES_USUAL, 0);
     tester = (world_wait_leader(w) + 1) % WORLD_NODES;
     peer = (tester + 1) % WORLD_NODES;
     world_run_by(w, TEST_MS, WORLD_MS);
@@ -80,7 +79,7 @@ static bool peer_is_in(enum report_item item)
 static void follower_tests_a_path_only_on_request(void **state)
 {
     (void)state;
-    open_path(LEVEL_NEWEST, FRAME_BYTES_USUAL);
+    open_path(FRAME_BYTES_USUAL);
     assert_false(ask(1, false));
     assert_false(peer_is_in(REPORT_peers_reached) || peer_is_in(REPORT_peers_unreached));
     assert_in_range(await_result(1), 4, 10);
@@ -96,7 +95,7 @@ static void path_that_carries_only_small_frames_is_lossy(void **state)
 {
     (void)state;
     const uint32_t limits[] = {512, ENTRY_FRAME_BYTES_MIN, ENTRY_FRAME_BYTES_MIN - 1};
-    open_path(LEVEL_NEWEST, 0);
+    open_path(0);
     for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
         path_bytes_max = limits[i];
         (void)await_result(1);
@@ -110,26 +109,10 @@ static void path_that_carries_only_small_frames_is_lossy(void **state)
     world_close(w);
 }
 
-static void old_peer_gets_only_frames_that_it_knows(void **state)
-{
-    (void)state;
-    open_path(LEVEL_MEMBERS, ENTRY_FRAME_BYTES_MIN - 1);
-    (void)await_result(1);
-    assert_true(peer_is_in(REPORT_peers_reached));
-    tester = world_leader(w);
-    (void)await_result(1);
-    for (uint32_t ms = 0; ms < TEST_MS; ms++) { /* Further tests keep the result. */
-        (void)ask(2, true);
-        assert_true(has_peer(w->path_reply.lossy));
-    }
-    assert_int_equal(path_requests, 0);
-    world_close(w);
-}
-
 static void other_requests_neither_delay_nor_erase_a_result(void **state)
 {
     (void)state;
-    open_path(LEVEL_NEWEST, 0);
+    open_path(0);
     uint32_t ms = 0;
     for (; ask(1, ms < TEST_MS - 10); ms += 2) {
         assert_true(ms < TEST_MS + 10);
@@ -147,7 +130,7 @@ static void other_requests_neither_delay_nor_erase_a_result(void **state)
 static void healed_path_is_reached_for_a_client_that_asks_afterwards(void **state)
 {
     (void)state;
-    open_path(LEVEL_NEWEST, 0);
+    open_path(0);
     for (uint32_t ms = TEST_MS - 30; ms < TEST_MS + 5; ms++) {
         path_bytes_max = 0;
         assert_true(ask(1, true));
@@ -162,7 +145,7 @@ static void healed_path_is_reached_for_a_client_that_asks_afterwards(void **stat
 static void pause_of_the_node_does_not_count(void **state)
 {
     (void)state;
-    open_path(LEVEL_NEWEST, 0);
+    open_path(0);
     assert_true(ask(1, true));
     world_run_by(w, 3, (uint64_t)TEST_MS * WORLD_MS);
     assert_true(ask(1, false));
@@ -175,7 +158,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(follower_tests_a_path_only_on_request),
         cmocka_unit_test(path_that_carries_only_small_frames_is_lossy),
-        cmocka_unit_test(old_peer_gets_only_frames_that_it_knows),
         cmocka_unit_test(other_requests_neither_delay_nor_erase_a_result),
         cmocka_unit_test(healed_path_is_reached_for_a_client_that_asks_afterwards),
         cmocka_unit_test(pause_of_the_node_does_not_count),

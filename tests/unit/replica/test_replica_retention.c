@@ -1,9 +1,9 @@
 /* test_replica_retention.c: the log holds the retention, so the file of one node decides nothing.
  */
+#include "engine/base/clock.h"
 #include "engine/base/level.h"
-#include "tests/support/log_space.h"
-
-#include <string.h>
+#include "engine/wire/layout.h"
+#include "tests/support/stored_log.h"
 
 #define SHORT (1ull << 20)
 
@@ -68,40 +68,70 @@ static void new_cluster_whose_files_differ_begins_with_the_longest_retention(voi
     }
 }
 
-static enum wire_upgrade_outcome upgrade(struct world *w)
+static uint64_t in_force(struct world *w, enum report_item item)
 {
+    world_run_by(w, 1500, WORLD_MS);
     uint32_t leader = world_wait_leader(w);
-    for (uint32_t i = 0; i < 10; i++) {
-        (void)world_ask_upgrade(w, leader, LEVEL_RETENTION);
-        world_run_by(w, 10, WORLD_MS);
-    }
-    return (enum wire_upgrade_outcome)w->upgrade_reply.outcome;
+    assert_int_equal(status_of(w, leader).level, LEVEL_SERVED);
+    return report_number(world_ask_report(w, leader), item);
 }
 
-static void upgrade_waits_for_equal_retentions_and_stores_that(void **state)
+static uint64_t reports_arrive_ns;
+
+static bool delay_reports(void *world, struct nic_address, struct nic_address, const uint8_t *data)
+{
+    struct world *w = world;
+    if (world_leader(w) == WORLD_NODES) {
+        reports_arrive_ns = w->now_ns + 100 * WORLD_MS;
+    }
+    return data[offsetof(struct header_layout, kind)] == WIRE_STATS_REPLY &&
+           w->now_ns < reports_arrive_ns;
+}
+
+static void raise_stores_the_longest_retention_of_the_voters(void **state)
 {
     (void)state;
-    static const uint32_t levels[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
-    struct world *w = world_open_levels(levels);
-    assert_int_equal(fill(w, 1), 1);
-    memset(w->levels, 0, sizeof w->levels);
-    world_restart_each(w, two_are_short);
-    assert_int_equal(upgrade(w), WIRE_UPGRADE_BUSY);
+    for (uint32_t i = 0; i < 2 * WORLD_NODES; i++) {
+        uint64_t retentions[WORLD_NODES] = {SHORT, SHORT, SHORT};
+        const uint64_t longest = retentions[i / 2] = i % 2 * 3 * SHORT;
+        struct world *w = world_open_stored((struct stored_log){.level = LEVEL_RETENTION - 1});
+        world_restart_each(w, retentions);
+        w->net.lose = delay_reports;
+        w->net.context = w;
+        assert_int_equal(in_force(w, REPORT_log_retention_in_force), longest);
+        world_close(w);
+    }
+}
+
+static void raise_keeps_the_retention_without_a_lost_voter_and_stores_no_age(void **state)
+{
+    (void)state;
+    struct world *w = world_open_stored((struct stored_log){.level = LEVEL_FIRST});
+    w->retention_age_ns[0] = w->retention_age_ns[1] = NS_PER_SEC;
     world_restart(w, SHORT);
-    assert_int_equal(upgrade(w), WIRE_UPGRADE_DONE);
-    world_restart_each(w, two_are_short);
-    lead(w, 2);
-    assert_int_equal(fill(w, 40), 40);
-    assert_true(status_of(w, 2).log_start_position > 0);
+    isolate(w, 2);
+    assert_int_equal(in_force(w, REPORT_log_retention_in_force), SHORT);
+    assert_int_equal(in_force(w, REPORT_log_age_in_force), 0);
     world_close(w);
 }
 
+static void raise_keeps_the_retention_that_the_log_has(void **state)
+{
+    (void)state;
+    struct world *w = world_open_stored(
+        (struct stored_log){.level = LEVEL_RETENTION, .retention_bytes = 3 * SHORT});
+    world_restart_each(w, two_are_short);
+    assert_int_equal(in_force(w, REPORT_log_retention_in_force), 3 * SHORT);
+    world_close(w);
+}
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(retention_is_adopted_when_all_voters_run_with_it),
         cmocka_unit_test(new_cluster_whose_files_differ_begins_with_the_longest_retention),
-        cmocka_unit_test(upgrade_waits_for_equal_retentions_and_stores_that),
+        cmocka_unit_test(raise_stores_the_longest_retention_of_the_voters),
+        cmocka_unit_test(raise_keeps_the_retention_without_a_lost_voter_and_stores_no_age),
+        cmocka_unit_test(raise_keeps_the_retention_that_the_log_has),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

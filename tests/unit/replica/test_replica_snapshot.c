@@ -1,7 +1,7 @@
 /* test_replica_snapshot.c: node 2 returns after the others have trimmed what it lacks. */
 #include "engine/base/level.h"
 #include "engine/wire/layout.h"
-#include "tests/support/log_space.h"
+#include "tests/support/stored_log.h"
 
 #include <string.h>
 
@@ -108,31 +108,26 @@ static bool lose_every_other_part(void *context,
 }
 
 /* K5 */
-static void parts_of_two_leaders_make_one_snapshot_after_an_upgrade(void **state)
+static void parts_of_two_leaders_make_one_snapshot_of_the_first_level(void **state)
 {
     (void)state;
-    static const uint32_t old[WORLD_NODES] = {LEVEL_FIRST, LEVEL_FIRST, LEVEL_FIRST};
-    struct world *w = world_open_levels(old);
-    check_in_step(w);
-    memset(w->levels, 0, sizeof w->levels);
-    world_restart(w, RETENTION_BYTES);
-    leave_behind(w);
+    struct world *w = world_open_stored((struct stored_log){.level = LEVEL_FIRST,
+                                                            .voters = 1u << 1 | 1u << 3,
+                                                            .name_count = SESSIONS,
+                                                            .record_count = 20});
+    world_run_by(w, 1000, WORLD_MS);
+    assert_int_equal(trim_before(w, 10), WIRE_TRIM_DONE);
     lost_parity = 0;
     w->net.lose = lose_every_other_part;
-    world_run_by(w, 1000, WORLD_MS);
+    world_change(w, (struct raft_change){RAFT_ADD, .node = 2, .store = WORLD_FIRST_STORE + 1});
     uint32_t leader = world_wait_leader(w);
     assert_int_equal(world_ask_status(w, leader).behind, 1u << 2);
-    assert_int_equal(parts_sent(w), 0); /* Nodes of version 0.1.0 would not know the frame. */
-
-    for (uint32_t i = 0; i < 10; i++) {
-        (void)world_ask_upgrade(w, leader, LEVEL_NEWEST);
-        world_run_by(w, 50, WORLD_MS);
-    }
     assert_true(parts_sent(w) > 0);
     world_begin_transfer(w, leader, leader == 0 ? 3 : 1);
     (void)world_other_leader(w, leader);
     assert_int_equal(installed(w), 0);
     lost_parity = 1;
+    world_change(w, (struct raft_change){RAFT_PROMOTE, .node = 2});
     check_caught_up(w);
     world_close(w);
 }
@@ -172,7 +167,7 @@ int main(void)
         cmocka_unit_test(leader_sends_a_snapshot_until_an_acknowledgement_matches),
         cmocka_unit_test(quorum_that_needs_a_node_behind_the_log_start_goes_on),
         cmocka_unit_test(snapshot_fits_a_log_of_another_size_with_other_segments),
-        cmocka_unit_test(parts_of_two_leaders_make_one_snapshot_after_an_upgrade),
+        cmocka_unit_test(parts_of_two_leaders_make_one_snapshot_of_the_first_level),
         cmocka_unit_test(damaged_log_is_replaced_when_a_majority_has_trimmed_the_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

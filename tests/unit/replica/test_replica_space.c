@@ -1,6 +1,5 @@
 /* test_replica_space.c: full logs. The smallest log among the voters decides, a reserve stays free
  * for the entries of leaders, and a leader with a retention can always make room again. */
-#include "engine/base/level.h"
 #include "engine/wire/layout.h"
 #include "tests/support/log_space.h"
 
@@ -233,30 +232,6 @@ static void only_a_leader_reports_full_and_names_no_smallest_of_equal_logs(void 
     world_close(w);
 }
 
-/* Without snapshots the leader waits for the voter. A trim is in progress, so there will be room
- * soon, and the client should repeat its request. */
-static void clients_get_busy_and_not_full_while_a_voter_has_not_followed_a_trim(void **state)
-{
-    (void)state;
-    const uint32_t level = LEVEL_SNAPSHOTS - 1;
-    struct geometry geometry = geometry_of(WORLD_DISK_BYTES);
-    struct world *w = world_open_levels((const uint32_t[]){level, level, level});
-    world_restart(w, geometry_retention_max(&geometry));
-    while (world_wait_leader(w) == 1) {
-        transfer_away(w);
-    }
-    assert_int_equal(fill(w, 300), 300);
-    check_in_step(w);
-    w->disk[1].held = true;
-    uint32_t accepted = fill_until(w, 400, WIRE_BUSY);
-    assert_false(world_ask_status(w, world_wait_leader(w)).full);
-    assert_in_range(accepted, 1, 399);
-    w->disk[1].held = false;
-    check_in_step(w);
-    assert_int_equal(fill(w, 400), 400);
-    world_close(w);
-}
-
 static void voter_with_a_small_log_and_a_hanging_disk_delays_no_record(void **state)
 {
     (void)state;
@@ -377,7 +352,6 @@ int main(void)
         cmocka_unit_test(hanging_disk_blocks_appends_no_longer_than_an_election),
         cmocka_unit_test(entries_that_a_member_lacks_are_kept_while_there_is_room),
         cmocka_unit_test(only_a_leader_reports_full_and_names_no_smallest_of_equal_logs),
-        cmocka_unit_test(clients_get_busy_and_not_full_while_a_voter_has_not_followed_a_trim),
         cmocka_unit_test(voter_with_a_small_log_and_a_hanging_disk_delays_no_record),
         cmocka_unit_test(a_retention_is_kept_where_it_fits),
         cmocka_unit_test(a_slow_voter_does_not_shorten_the_retention),

@@ -1,24 +1,9 @@
 /* test_replica_trim.c: an operator trims a log that has no retention. */
-#include "engine/base/level.h"
 #include "engine/wire/layout.h"
 #include "tests/support/log_space.h"
 
 static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
                                                   SMALL_DISK_BYTES};
-
-/* Repeat the request, as `thole trim` does. */
-static enum wire_trim_outcome trim(struct world *w, uint64_t before)
-{
-    struct wire_frame frame = {.header = {.kind = WIRE_TRIM, .token = 1}, .trim = {before}};
-    w->trim_reply.outcome = WIRE_TRIM_IN_PROGRESS;
-    for (uint32_t i = 0; i < 300 && w->trim_reply.outcome == WIRE_TRIM_IN_PROGRESS; i++) {
-        if (status_of(w, i % WORLD_NODES).role == RAFT_LEADER) {
-            world_ask(w, i % WORLD_NODES, &frame);
-        }
-        world_run_by(w, 20, WORLD_MS);
-    }
-    return (enum wire_trim_outcome)w->trim_reply.outcome;
-}
 
 /* Send a request about positions to the leader, also to one that accepts no proposals. */
 static struct wire_position_reply ask_position(struct world *w, struct wire_position request)
@@ -51,9 +36,9 @@ static void trim_removes_whole_segments_below_the_offset_on_all_nodes(void **sta
     (void)state;
     struct world *w = world_open_sizes(8192, 0, small_disks);
     assert_int_equal(fill(w, 30), 30);
-    assert_int_equal(trim(w, 31), WIRE_TRIM_BEYOND_END);
+    assert_int_equal(trim_before(w, 31), WIRE_TRIM_BEYOND_END);
     for (uint64_t before = 0; before <= 30; before++) {
-        assert_int_equal(trim(w, before), WIRE_TRIM_DONE);
+        assert_int_equal(trim_before(w, before), WIRE_TRIM_DONE);
         uint64_t start = w->trim_reply.start_offset;
         assert_in_range(before, start, start + SEGMENT_BYTES_MIN / LARGE_RECORD);
         for (uint32_t i = 0; i < WORLD_NODES; i++) {
@@ -61,7 +46,7 @@ static void trim_removes_whole_segments_below_the_offset_on_all_nodes(void **sta
         }
     }
     uint64_t committed = world_commit_index(w, 0);
-    assert_int_equal(trim(w, 5), WIRE_TRIM_DONE);
+    assert_int_equal(trim_before(w, 5), WIRE_TRIM_DONE);
     assert_int_equal(world_commit_index(w, 0), committed);
     world_close(w);
 }
@@ -73,7 +58,7 @@ static void follower_that_returns_after_a_trim_does_not_make_the_log_full(void *
     struct world *w = world_open_sizes(8192, 0, small_disks);
     uint32_t count = fill(w, 1000);
     isolate_second(w);
-    assert_int_equal(trim(w, count), WIRE_TRIM_DONE);
+    assert_int_equal(trim_before(w, count), WIRE_TRIM_DONE);
     world_run_by(w, 3000, WORLD_MS);
     w->disk[1].held = true;
     isolate(w, WORLD_NODES);
@@ -98,7 +83,7 @@ static void trim_frees_a_full_log_that_has_no_room_for_another_leader(void **sta
         world_run_by(w, 50, WORLD_MS);
     }
     assert_int_equal(count_positions(w), 1);
-    assert_int_equal(trim(w, count), WIRE_TRIM_DONE);
+    assert_int_equal(trim_before(w, count), WIRE_TRIM_DONE);
     assert_true(fill_until(w, 1000, WIRE_BUSY) > count / 2);
     world_run_by(w, 3000, WORLD_MS);
     assert_int_equal(fill(w, 1), 0); /* No further trim is expected. */
@@ -110,7 +95,7 @@ static void trim_to_the_end_finishes_and_keeps_all_sessions(void **state)
     (void)state;
     struct world *w = world_open(8192, 0);
     open_names(w, 2000);
-    assert_int_equal(trim(w, 0), WIRE_TRIM_DONE);
+    assert_int_equal(trim_before(w, 0), WIRE_TRIM_DONE);
     assert_true(status_of(w, 0).log_start_position > 0);
     world_restart(w, 0);
     check_in_step(w);
@@ -129,7 +114,7 @@ static void follower_with_larger_segments_trims_to_its_own_boundary(void **state
         transfer_away(w);
     }
     assert_int_equal(fill(w, 30), 30);
-    assert_int_equal(trim(w, 28), WIRE_TRIM_DONE);
+    assert_int_equal(trim_before(w, 28), WIRE_TRIM_DONE);
     assert_in_range(status_of(w, 1).log_start_offset, 1, status_of(w, 0).log_start_offset - 1);
     world_close(w);
 }
@@ -146,19 +131,9 @@ static void trim_commits_with_a_follower_whose_smaller_log_is_full(void **state)
     isolate(w, world_wait_leader(w));
     world_run_by(w, 2000, WORLD_MS);
     assert_int_equal(count_positions(w), 1);
-    assert_int_equal(trim(w, count - 5), WIRE_TRIM_DONE);
+    assert_int_equal(trim_before(w, count - 5), WIRE_TRIM_DONE);
     assert_int_equal(fill(w, 10), 10);
     assert_true(status_of(w, 1).log_start_offset <= count - 5);
-    world_close(w);
-}
-
-static void trim_is_refused_at_a_level_without_snapshots(void **state)
-{
-    (void)state;
-    static const uint32_t levels[WORLD_NODES] = {0, LEVEL_SESSIONS, 0};
-    struct world *w = world_open_levels(levels);
-    assert_int_equal(fill(w, 10), 10);
-    assert_int_equal(trim(w, 10), WIRE_TRIM_OLD_LEVEL);
     world_close(w);
 }
 
@@ -190,11 +165,11 @@ static void leader_that_filled_its_log_as_a_follower_trims(void **state)
     (void)state;
     for (uint64_t before = 6; before <= 40; before += 34) {
         struct world *w = open_with_a_filled_leader();
-        assert_int_equal(trim(w, before), WIRE_TRIM_DONE);
+        assert_int_equal(trim_before(w, before), WIRE_TRIM_DONE);
         assert_true(status_of(w, 1).log_start_offset <= before);
         check_in_step(w);
         assert_int_equal(status_of(w, 0).log_start_position, status_of(w, 1).log_start_position);
-        assert_int_equal(trim(w, 40), WIRE_TRIM_DONE);
+        assert_int_equal(trim_before(w, 40), WIRE_TRIM_DONE);
         assert_int_equal(fill(w, 10), 10);
         world_restart(w, 0);
         while (world_wait_leader(w) != 1) {
@@ -225,7 +200,7 @@ static void trim_below_one_that_has_just_committed_reports_the_new_start(void **
     world_ask(w, leader, &frame);
     world_run(w, 10);
     assert_int_equal(w->trim_reply.outcome, WIRE_TRIM_IN_PROGRESS);
-    assert_int_equal(trim(w, 10), WIRE_TRIM_DONE);
+    assert_int_equal(trim_before(w, 10), WIRE_TRIM_DONE);
     assert_in_range(w->trim_reply.start_offset, 11, 20);
     world_close(w);
 }
@@ -251,7 +226,7 @@ static void voter_with_a_full_log_discards_nothing_while_no_node_leads(void **st
     isolate(w, WORLD_NODES);
     world_run_by(w, 3000, WORLD_MS); /* Node 2 fills its log. */
     isolate_second(w);
-    assert_int_equal(trim(w, count), WIRE_TRIM_DONE);
+    assert_int_equal(trim_before(w, count), WIRE_TRIM_DONE);
     w->net.lose = lose_votes;
     world_restart(w, 0);
     world_run_by(w, 1000, WORLD_MS);
@@ -273,7 +248,6 @@ int main(void)
         cmocka_unit_test(trim_to_the_end_finishes_and_keeps_all_sessions),
         cmocka_unit_test(follower_with_larger_segments_trims_to_its_own_boundary),
         cmocka_unit_test(trim_commits_with_a_follower_whose_smaller_log_is_full),
-        cmocka_unit_test(trim_is_refused_at_a_level_without_snapshots),
         cmocka_unit_test(leader_that_filled_its_log_as_a_follower_trims),
         cmocka_unit_test(voter_with_a_full_log_discards_nothing_while_no_node_leads),
     };

@@ -17,7 +17,6 @@ static int setup(void **state)
     int result = batcher_setup(state);
     struct batcher_fixture *f = *state;
     struct wire_frame reply;
-    f->batcher.limits.level = LEVEL_LARGE;
     for (uint32_t i = 0; i < CLIENTS; i++) {
         const struct wire_header open = {.kind = WIRE_OPEN, .from_store = 100 + i};
         batcher_fixture_receive(f, &(struct wire_frame){.header = open});
@@ -141,13 +140,15 @@ static void portions_follow_the_whole_upload_and_only_the_last_one_appends(void 
     assert_null(iterate(f));
 }
 
-static void no_portion_enters_a_log_of_a_lower_level(void **state)
+static void large_batch_waits_until_the_level_has_risen(void **state)
 {
     struct batcher_fixture *f = *state;
-    f->batcher.limits.level = LEVEL_LARGE - 1;
+    f->batcher.limits.level = LEVEL_SERVED - 1;
     send_fragments(f, 0, 0, FRAGMENTS);
     assert_null(iterate(f));
-    assert_reply(f, 0, WIRE_BUSY, 0);
+    f->batcher.limits.level = LEVEL_SERVED;
+    assert_portions(f, PORTIONS);
+    assert_reply(f, 0, WIRE_OK, 0);
 }
 
 static void buffers_go_to_senders_in_order_and_leave_silent_ones(void **state)
@@ -324,7 +325,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             portions_follow_the_whole_upload_and_only_the_last_one_appends, setup,
             batcher_teardown),
-        cmocka_unit_test_setup_teardown(no_portion_enters_a_log_of_a_lower_level, setup,
+        cmocka_unit_test_setup_teardown(large_batch_waits_until_the_level_has_risen, setup,
                                         batcher_teardown),
         cmocka_unit_test_setup_teardown(buffers_go_to_senders_in_order_and_leave_silent_ones, setup,
                                         batcher_teardown),

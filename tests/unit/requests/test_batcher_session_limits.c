@@ -18,12 +18,6 @@ static void send_end(struct batcher_fixture *f, uint64_t session)
     batcher_fixture_receive(f, &frame);
 }
 
-static void raise_level(struct batcher_fixture *f)
-{
-    sessions_evict_until(&f->sessions, f->log.last.index);
-    f->batcher.limits.level = LEVEL_SESSIONS;
-}
-
 static void ended_session_is_removed_and_its_name_can_be_reused(void **state)
 {
     struct batcher_fixture *f = *state;
@@ -31,9 +25,10 @@ static void ended_session_is_removed_and_its_name_can_be_reused(void **state)
     struct test_request request = {
         .session = session.session, .sequence = 1, .epoch = 1, .count = 3};
     assert_int_equal(append(f, request), 0);
-    send_end(f, session.session); /* Feature level 1 has no record that ends a session. */
+    f->batcher.limits.level = LEVEL_SERVED - 1;
+    send_end(f, session.session);
     assert_int_equal(receive_open_reply(f).status, WIRE_BUSY);
-    raise_level(f);
+    f->batcher.limits.level = LEVEL_SERVED;
     send_end(f, session.session);
     assert_no_reply(f);
     assert_true(batcher_seal_if_allowed(f));
@@ -54,7 +49,6 @@ static void deposed_leader_confirms_no_end_of_a_later_session(void **state)
 {
     struct batcher_fixture *f = *state;
     (void)open_session(f, "a", BATCHER_CLIENT);
-    raise_level(f);
     send_end(f, f->log.end_position);
     assert_int_equal(receive_open_reply(f).status, WIRE_BUSY);
     send_end(f, f->log.end_position - 8);
@@ -64,7 +58,6 @@ static void deposed_leader_confirms_no_end_of_a_later_session(void **state)
 static void name_beyond_the_limit_is_refused_and_known_names_are_not(void **state)
 {
     struct batcher_fixture *f = *state;
-    raise_level(f);
     f->batcher.limits.ring_bytes = SEGMENT_BYTES_MIN * SEGMENTS_MIN;
     uint32_t max = sessions_names_max(&f->sessions, f->batcher.limits.ring_bytes);
     char name[16];
@@ -106,6 +99,12 @@ static void open_unnamed(struct batcher_fixture *f, uint32_t count)
     }
 }
 
+static void fill_smallest_table(struct batcher_fixture *f)
+{
+    f->batcher.limits.member_ring_bytes = SEGMENT_BYTES_MIN * SEGMENTS_MIN;
+    open_unnamed(f, SESSIONS_UNNAMED_MIN);
+}
+
 /* The unnamed session of this owner; 0: it has none. */
 static uint64_t session_of(struct batcher_fixture *f, uint64_t owner)
 {
@@ -122,8 +121,7 @@ static void assert_open_is_busy(struct batcher_fixture *f, const char *name)
 static void new_client_gets_busy_until_an_unnamed_session_is_idle(void **state)
 {
     struct batcher_fixture *f = *state;
-    raise_level(f);
-    open_unnamed(f, SESSIONS_UNNAMED_MIN);
+    fill_smallest_table(f);
     f->context.now_ns += SESSION_IDLE_NS - 1;
     assert_open_is_busy(f, "");
     (void)open_session(f, "names have their own room", 51);
@@ -146,7 +144,7 @@ static void new_client_gets_busy_until_an_unnamed_session_is_idle(void **state)
     /* As if the entry that raises the level were not committed yet. */
     f->batcher.limits.level = LEVEL_FIRST;
     assert_open_is_busy(f, "");
-    f->batcher.limits.level = LEVEL_SESSIONS;
+    f->batcher.limits.level = LEVEL_SERVED;
     (void)open_session(f, "", 50);
     assert_int_equal(f->counters.sessions_ended, 1);
     assert_open_is_busy(f, "");
@@ -158,8 +156,7 @@ static void new_client_gets_busy_until_an_unnamed_session_is_idle(void **state)
 static void session_is_idle_when_its_owner_leaves_but_not_for_a_new_leader(void **state)
 {
     struct batcher_fixture *f = *state;
-    raise_level(f);
-    open_unnamed(f, SESSIONS_UNNAMED_MIN);
+    fill_smallest_table(f);
     struct session_user user = {session_of(f, FIRST_OWNER + 5), FIRST_OWNER + 6};
     sessions_leave(&f->sessions, user);
     assert_open_is_busy(f, "");
@@ -173,37 +170,9 @@ static void session_is_idle_when_its_owner_leaves_but_not_for_a_new_leader(void 
     assert_open_is_busy(f, "");
 }
 
-static void first_level_evicts_an_unnamed_session_only_if_it_is_idle(void **state)
-{
-    struct batcher_fixture *f = *state;
-    open_unnamed(f, SESSIONS_FIRST_MAX);
-    assert_open_is_busy(f, "");
-    f->context.now_ns += SESSION_IDLE_NS;
-    (void)open_session(f, "", 50);
-    assert_int_equal(session_of(f, FIRST_OWNER), 0);
-    assert_int_equal(session_table_count(f->sessions.tail), SESSIONS_FIRST_MAX);
-    assert_int_equal(f->counters.sessions_ended, 0);
-}
-
-static void first_level_lets_no_single_writer_keep_others_out(void **state)
-{
-    struct batcher_fixture *f = *state;
-    open_unnamed(f, SESSIONS_FIRST_MAX);
-    for (uint32_t i = 0; i < SESSIONS_FIRST_MAX - 1; i++) {
-        char name[16];
-        (void)snprintf(name, sizeof name, "name %u", i);
-        (void)open_session(f, name, 50);
-    }
-    assert_int_equal(f->sessions.tail->unnamed, 1);
-    (void)open_session(f, "", 51);
-    assert_int_not_equal(session_of(f, 51), 0);
-}
-
 static void large_table_keeps_idle_sessions_until_it_is_crowded(void **state)
 {
     struct batcher_fixture *f = *state;
-    raise_level(f);
-    f->batcher.limits.level = LEVEL_CLIENTS;
     open_unnamed(f, 2 * SESSIONS_UNNAMED_MIN);
     f->context.now_ns += SESSION_IDLE_NS;
     sessions_leave(&f->sessions,
@@ -226,8 +195,7 @@ static void entry_replaces_only_its_share_of_sessions_and_those_that_make_room(v
 {
     struct batcher_fixture *f = *state;
     const uint32_t burst = SESSIONS_REPLACED_MAX + 8;
-    raise_level(f);
-    open_unnamed(f, SESSIONS_UNNAMED_MIN);
+    fill_smallest_table(f);
     f->context.now_ns += SESSION_IDLE_NS;
     for (uint32_t i = 0; i < burst; i++) {
         send_open(f, "", 1 + i, 0);
@@ -253,10 +221,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             session_is_idle_when_its_owner_leaves_but_not_for_a_new_leader, batcher_setup,
             batcher_teardown),
-        cmocka_unit_test_setup_teardown(first_level_evicts_an_unnamed_session_only_if_it_is_idle,
-                                        batcher_setup, batcher_teardown),
-        cmocka_unit_test_setup_teardown(first_level_lets_no_single_writer_keep_others_out,
-                                        batcher_setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(large_table_keeps_idle_sessions_until_it_is_crowded,
                                         batcher_setup, batcher_teardown),
     };

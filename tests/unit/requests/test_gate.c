@@ -12,7 +12,6 @@
 #define MIB (1ull << 20)
 
 struct model {
-    uint32_t level;
     uint64_t memory_bytes;
     uint64_t entry_ns; /* Entries take turns for this long, as on a link. */
     uint64_t path_ns;
@@ -28,11 +27,10 @@ static uint64_t commit_time_ns(const struct model *model, uint64_t sent_ns)
 /* An entry that fills its pages, behind `count` uncommitted ones of the same size. */
 static struct gate_request entry_of(uint32_t pages, uint64_t count, uint64_t now_ns)
 {
-    return (struct gate_request){
-        .now_ns = now_ns,
-        .pipeline = {count, count * pages * PAGE_BYTES, LEVEL_NEWEST, 4 * MIB},
-        .unanswered_count = count,
-        .body_bytes = entry_body_bytes_max(pages)};
+    return (struct gate_request){.now_ns = now_ns,
+                                 .pipeline = {count, count * pages * PAGE_BYTES, 4 * MIB},
+                                 .unanswered_count = count,
+                                 .body_bytes = entry_body_bytes_max(pages)};
 }
 
 /* Full entries always wait. Returns the most that were uncommitted in the second half. */
@@ -48,7 +46,6 @@ static uint64_t run(struct model model)
     for (uint64_t sealed = 0, committed = 0; sealed < ENTRIES;) {
         uint64_t count = sealed - committed;
         struct gate_request request = entry_of(ENTRY_PAGES_MAX, count, now_ns);
-        request.pipeline.level = model.level;
         request.pipeline.memory_bytes = model.memory_bytes;
         most = sealed > ENTRIES / 2 && count > most ? count : most;
         if (gate_decide(&gate, &request).verdict == GATE_OPEN) {
@@ -66,16 +63,14 @@ static uint64_t run(struct model model)
 static void depth_is_twice_what_fills_the_path(void **state)
 {
     (void)state;
-    assert_int_equal(run((struct model){LEVEL_NEWEST, 4 * MIB, 50 * NS_PER_US, 10 * NS_PER_US}), 3);
-    assert_in_range(run((struct model){LEVEL_NEWEST, 4 * MIB, 50 * NS_PER_US, 250 * NS_PER_US}), 11,
-                    12);
+    assert_int_equal(run((struct model){4 * MIB, 50 * NS_PER_US, 10 * NS_PER_US}), 3);
+    assert_in_range(run((struct model){4 * MIB, 50 * NS_PER_US, 250 * NS_PER_US}), 11, 12);
 }
 
 static void disk_that_merges_flushes_gets_the_whole_depth(void **state)
 {
     (void)state;
-    assert_int_equal(run((struct model){LEVEL_NEWEST, 4 * MIB, 10 * NS_PER_US, 10 * NS_PER_US,
-                                        2000 * NS_PER_US}),
+    assert_int_equal(run((struct model){4 * MIB, 10 * NS_PER_US, 10 * NS_PER_US, 2000 * NS_PER_US}),
                      28);
 }
 
@@ -100,14 +95,11 @@ static void backlog_at_the_start_of_a_period_causes_no_drain(void **state)
     assert_true(drains_after_closing_at(50));
 }
 
-static void level_and_memory_bound_the_depth(void **state)
+static void memory_bounds_the_depth(void **state)
 {
     (void)state;
-    assert_int_equal(run((struct model){LEVEL_PIPELINE, 8 * MIB, NS_PER_US, 1000 * NS_PER_US}), 28);
-    assert_int_equal(run((struct model){LEVEL_PIPELINE - 1, 8 * MIB, NS_PER_US, 1000 * NS_PER_US}),
-                     14);
-    assert_int_equal(
-        run((struct model){LEVEL_PIPELINE, LOG_MEMORY_MIN, NS_PER_US, 1000 * NS_PER_US}), 12);
+    assert_int_equal(run((struct model){8 * MIB, NS_PER_US, 1000 * NS_PER_US}), 28);
+    assert_int_equal(run((struct model){LOG_MEMORY_MIN, NS_PER_US, 1000 * NS_PER_US}), 12);
 }
 
 /* Small entries always wait. Each write takes `turn_ns` alone, and then 0.5 to 1.5 times `mean_ns`
@@ -312,7 +304,7 @@ int main(void)
         cmocka_unit_test(depth_is_twice_what_fills_the_path),
         cmocka_unit_test(disk_that_merges_flushes_gets_the_whole_depth),
         cmocka_unit_test(backlog_at_the_start_of_a_period_causes_no_drain),
-        cmocka_unit_test(level_and_memory_bound_the_depth),
+        cmocka_unit_test(memory_bounds_the_depth),
         cmocka_unit_test(noise_of_a_parallel_disk_is_no_queue),
         cmocka_unit_test(serial_disk_keeps_the_width_near_its_minimum),
         cmocka_unit_test(small_entries_do_not_overlap_while_writers_give_way),

@@ -45,8 +45,7 @@ static void commit(uint64_t after_ns)
 static void begin(bool disk_flushes)
 {
     gate_init(&gate, (struct gate_settings){.disk_flushes = disk_flushes});
-    entry = (struct gate_request){.now_ns = NS_PER_SEC,
-                                  .pipeline = {.level = LEVEL_NEWEST, .memory_bytes = 4u << 20}};
+    entry = (struct gate_request){.now_ns = NS_PER_SEC, .pipeline = {.memory_bytes = 4u << 20}};
 }
 
 static void wait_in_rounds(uint32_t client_count, uint32_t round_count)
