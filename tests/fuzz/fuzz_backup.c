@@ -1,5 +1,5 @@
 /* fuzz_backup.c: any file as a backup. The reader refuses it with a message, or writing what was
- * read gives the same file.
+ * read gives the same file. Format 1 has no writer, so its records are compared with the file.
  *
  * The last byte of an input does not belong to the file. If it is odd, the checksums are corrected
  * first, so that the input reaches the later checks.
@@ -19,8 +19,8 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static uint8_t file_bytes[FUZZ_FILE_BYTES_MAX];
-static uint8_t again_bytes[FUZZ_FILE_BYTES_MAX];
-static struct backup_reader reader; /* Large. */
+static uint8_t again_bytes[2 * FUZZ_FILE_BYTES_MAX]; /* With the times that format 1 lacks. */
+static struct backup_reader reader;                  /* Large. */
 
 static void seal(uint8_t *bytes, uint32_t count)
 {
@@ -80,10 +80,15 @@ static void copy_state(struct backup_writer *writer)
 static void read_whole(struct backup_writer *writer, FILE *again, uint32_t count)
 {
     struct fault fault = {0};
-    backup_begin(writer, again, &reader.header);
+    struct backup_header header = reader.header;
+    const bool lacks_times = header.version == BACKUP_VERSION;
+    header.version = lacks_times ? BACKUP_VERSION_TIMES : header.version;
+    backup_begin(writer, again, &header);
     while (backup_next(&reader, &fault) > 0) {
         ASSERT(reader.bytes <=
                (backup_allows_large(&reader.header) ? LARGE_RECORD_BYTES_MAX : RECORD_BYTES_MAX));
+        ASSERT(memcmp(reader.payload, file_bytes + reader.at - reader.bytes, reader.bytes) == 0);
+        ASSERT(!lacks_times || (reader.time_ns == 0 && reader.batch_bytes == 0));
         backup_put(writer, reader.time_ns, reader.payload, reader.bytes, reader.batch_bytes > 0);
     }
     backup_close(&reader);
@@ -97,8 +102,9 @@ static void read_whole(struct backup_writer *writer, FILE *again, uint32_t count
     }
     int ended = backup_end(writer);
     ASSERT(ended == 0);
-    ASSERT(writer->file_bytes == count);
-    ASSERT(memcmp(file_bytes, again_bytes, count) == 0);
+    ASSERT(writer->file_bytes ==
+           count + (lacks_times ? writer->record_count * sizeof(uint64_t) : 0));
+    ASSERT(lacks_times || memcmp(file_bytes, again_bytes, count) == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

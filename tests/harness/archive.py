@@ -38,15 +38,16 @@ def shorten_names(folder: str) -> None:
         hidden.unlink()
 
 
-def backup_bytes(first, records, cluster_id=1):
-    """A backup of format 2, as the manual describes it. `records` are pairs of time and bytes."""
+def backup_bytes(first, records, cluster_id=1, version=2):
+    """A backup of format 1 or 2, as the manual describes it. `records` are pairs of time and
+    bytes."""
     def sealed(data):
         return data + struct.pack("<I", crc32c(data))
 
-    whole = sealed(struct.pack("<8sHB5xQQQ20x", b"THBACKUP", 2, 1, cluster_id, first,
+    whole = sealed(struct.pack("<8sHB5xQQQ20x", b"THBACKUP", version, 1, cluster_id, first,
                                first + len(records)))
     for offset, (time_ns, data) in enumerate(records, first):
-        body = struct.pack("<Q", time_ns) + data
+        body = (struct.pack("<Q", time_ns) if version == 2 else b"") + data
         whole += sealed(struct.pack("<4sIQI", b"THRC", len(data), offset, crc32c(body))) + body
     return whole + sealed(struct.pack("<8sQQQ8xI", b"THBACKED", len(records),
                                       sum(len(data) for _, data in records), len(whole),

@@ -1,7 +1,6 @@
 /* live_state.c: see live_state.h. */
 #include "engine/tools/backup/live_state.h"
 
-#include "engine/base/level.h"
 #include "engine/base/min_max.h"
 
 #include <stdlib.h>
@@ -13,7 +12,6 @@ void live_state_begin(struct live_state *live,
                       uint32_t reader_count)
 {
     live->end_offset = end_offset;
-    live->level = reader_count > 0 ? LEVEL_MEMBERS : LEVEL_FIRST;
     live->late_count = 0;
     live->count = 0;
     live->positions.count = reader_count;
@@ -26,10 +24,9 @@ void live_state_begin(struct live_state *live,
     }
 }
 
-bool live_state_add(struct live_state *live, const struct wire_session *listed, uint32_t level)
+bool live_state_add(struct live_state *live, const struct wire_session *listed)
 {
-    live->level = max_u32(live->level, level);
-    if (live->count == backup_state_sessions_max(live->level)) {
+    if (live->count == SESSIONS_MAX) {
         return false;
     }
     struct live_session *session = &live->sessions[live->count++];

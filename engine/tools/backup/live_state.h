@@ -25,7 +25,6 @@ struct live_session {
 /* Large: declare it static. */
 struct live_state {
     uint64_t end_offset; /* Of the backup. */
-    uint32_t level;      /* The feature level that the lists need. */
     uint32_t late_count;
     struct positions positions;
     uint32_t count;
@@ -38,10 +37,9 @@ void live_state_begin(struct live_state *live,
                       const struct reader_position *readers,
                       uint32_t reader_count);
 
-/* Add the next session of a list of this feature level. False: no log of that level has more, so
- * this one and the later ones were opened after the end. */
-MUST_USE bool
-live_state_add(struct live_state *live, const struct wire_session *listed, uint32_t level);
+/* Add the next session of the list. False: no log has more, so this one and the later ones were
+ * opened after the end. */
+MUST_USE bool live_state_add(struct live_state *live, const struct wire_session *listed);
 
 /* Note each record from the end on while a session is late, and each copied record, in order. */
 void live_state_note(struct live_state *live, const struct thole_item *record);

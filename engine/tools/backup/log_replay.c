@@ -75,7 +75,7 @@ bool log_replay_is_partial(const struct log_replay *replay)
            replicated_last_trim_position(replicated) < replicated->sessions.lost_position;
 }
 
-/* At feature level 1 the new cluster evicts names in this order. */
+/* The order of the sessions in a backup: see backup_state.h. */
 static int compare_use(const void *left, const void *right)
 {
     const struct session *one = *(const struct session *const *)left;

@@ -1,6 +1,7 @@
 /* backup_state.c: see backup_state.h. */
 #include "engine/tools/common/backup_state.h"
 
+#include "engine/base/level.h"
 #include "engine/base/restore_mark.h"
 #include "engine/client/lock/lock.h"
 
@@ -98,14 +99,13 @@ struct backup_state_header backup_state_summary(const struct backup_state *state
     return summary;
 }
 
-bool backup_state_adapt(struct backup_state *state, uint64_t unknown_end, uint32_t level)
+bool backup_state_adapt(struct backup_state *state, uint64_t unknown_end)
 {
     static struct backup_state old; /* Large. */
     const struct positions positions = without_marks(state);
     struct session session;
     bool has_mark = find_mark(state, &session);
-    bool sets_mark = unknown_end != 0 &&
-                     state->header.session_count - has_mark < backup_state_sessions_max(level);
+    bool sets_mark = unknown_end != 0 && state->header.session_count - has_mark < SESSIONS_MAX;
     if (!sets_mark && !has_mark && positions.count == state->header.position_count) {
         return false;
     }
@@ -129,7 +129,7 @@ bool backup_state_header_is_valid(const struct backup_state_header *header, uint
 {
     return memcmp(header->magic, BACKUP_STATE_MAGIC, sizeof header->magic) == 0 &&
            header->position_count <= (level >= LEVEL_MEMBERS ? READERS_MAX : 0) &&
-           header->session_count <= backup_state_sessions_max(level) &&
+           header->session_count <= (level >= LEVEL_SESSIONS ? SESSIONS_MAX : SESSIONS_FIRST_MAX) &&
            header->session_bytes <= header->session_count * SESSION_BYTES_MAX &&
            header->is_partial <= 1 && !backup_state_is_empty(header);
 }

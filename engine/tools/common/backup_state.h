@@ -9,7 +9,6 @@
 #ifndef ENGINE_TOOLS_COMMON_BACKUP_STATE_H
 #define ENGINE_TOOLS_COMMON_BACKUP_STATE_H
 
-#include "engine/base/level.h"
 #include "engine/log/positions.h"
 #include "engine/log/session_bytes.h"
 
@@ -53,11 +52,6 @@ static inline uint32_t backup_state_position_bytes(const struct backup_state *st
     return state->header.position_count * (uint32_t)sizeof(struct reader_position);
 }
 
-static inline uint32_t backup_state_sessions_max(uint32_t level)
-{
-    return level >= LEVEL_SESSIONS ? SESSIONS_MAX : SESSIONS_FIRST_MAX;
-}
-
 /* Begin with these positions, and without sessions. */
 void backup_state_begin(struct backup_state *state,
                         const struct positions *positions,
@@ -81,9 +75,9 @@ bool backup_state_is_mark(const struct session *session);
 struct backup_state_header backup_state_summary(const struct backup_state *state);
 
 /* Prepare the state for a restored log. That has no archiver yet, so it loses their marks. It gets
- * the mark of a restore at `unknown_end`, unless that is 0 or no session can be missing at this
- * feature level. Returns whether the state has changed. */
-bool backup_state_adapt(struct backup_state *state, uint64_t unknown_end, uint32_t level);
+ * the mark of a restore at `unknown_end`, unless that is 0 or no session can be missing. Returns
+ * whether the state has changed. */
+bool backup_state_adapt(struct backup_state *state, uint64_t unknown_end);
 
 /* Whether a log of this feature level can hold as much as the header announces. */
 bool backup_state_header_is_valid(const struct backup_state_header *header, uint32_t level);

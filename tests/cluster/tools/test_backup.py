@@ -12,6 +12,7 @@ from pathlib import Path
 
 import harness
 from harness import cluster, crc32c, thole
+from harness.archive import backup_bytes
 from harness.records import NEW_ID, Records, Writer, renamed, run
 from harness.disks.sick import forbidden, stopped_in
 
@@ -313,6 +314,34 @@ class Backups(Records):
                          "not the backup", "--restore-id")
         self.assertFalse(os.path.exists(new[2].data))
         self.assert_exit(thole("restore", "-c", new.path, path, "--restore-id", "12"), 2, "`12`")
+
+    @harness.part("ci")
+    def test_a_restored_log_begins_at_level_6_whatever_its_backup_had(self):
+        made, _ = self.healthy(count=1)
+        empty = Path(self.backup(made, "--without-state")[0]).read_bytes()
+        self.assertEqual(empty[8], 4)  # A format that 0.9.0 reads.
+        path = Path(self.path("old.bak"))
+        for data, wanted in ((empty, []), (backup_bytes(0, [], version=1), []),
+                             (backup_bytes(0, [(0, b"one")], version=1), [(0, b"one")]),
+                             (backup_bytes(0, [(5, b"two")], version=2), [(0, b"two")])):
+            path.write_bytes(data)
+            new = self.new_cluster(count=1)
+            self.restore(new, str(path))
+            listed = json.loads(thole("log", "ls", new[1].data, "--json").stdout)
+            self.assertEqual(listed["configuration"]["level"], 6)
+            self.check_restored(new, wanted)
+
+    def test_the_restore_id_of_a_version_that_keeps_a_low_level_is_refused(self):
+        data = backup_bytes(0, [], version=1)
+        path = Path(self.path("old.bak"))
+        path.write_bytes(data)
+        new = self.new_cluster()
+        number = self.restore(new, str(path), "--node", "1")["restore_id"].split("-")[0]
+        # The checksum of the configuration differs too, but the version is the cause.
+        of_0_9_0 = f"{number}-00000000-{crc32c(data[:60] + data[-48:-4]):08x}"
+        self.assert_exit(thole("restore", "-c", new.path, str(path), "--node", "2", "--restore-id",
+                               of_0_9_0), 2, "old.bak", "version")
+        self.assertFalse(os.path.exists(new[2].data))
 
     def test_what_is_in_the_way_is_left_alone(self):
         made, path, _ = self.small_backup(size="16MiB")

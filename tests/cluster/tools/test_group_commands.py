@@ -216,24 +216,6 @@ class Running(GroupCase):
         self.on(made, "backup", "--output", "b", "--group", "0", path=one)
         self.on(made, "backup", "--output", "c", "--group", "1", path=two)
 
-    def test_a_group_at_a_lower_level_is_named_and_stops_a_change_in_all(self):
-        made = self.cluster(1, groups=2)
-        made.format()
-        self.assert_exit(thole("log", "backup", "n1", "-o", "b", cwd=made.folder), 0)
-        new = self.variant(made, "new.ini", id="1234", data="new")
-        self.on(made, "restore", "b", path=new)  # Its groups begin at level 1.
-        self.start(made, new, 1)
-        self.wait_check(made, path=new)
-        self.on(made, "upgrade", "--yes", "--group", "0", path=new)
-        self.assertIn("thole upgrade", self.on(made, "check", "--wait", "30s", path=new).stdout)
-        add = ["member", "add", f"2=127.0.0.1:{free_ports(1, 2)[0]}"]
-        self.on(made, *add, path=new, code=1, says=["group 1:", "thole upgrade"])
-        listed = self.on(made, "member", "list", "--json", "--group", "0", path=new)
-        self.assertEqual(len(objects(listed)[0]["members"]), 1)
-        self.on(made, "upgrade", "--yes", path=new)
-        self.assertNotIn("upgrade", self.on(made, "check", "--wait", "30s", path=new).stdout)
-        self.on(made, *add, path=new)
-
     def spare_node(self, made):
         """Start node 4 with a file of its own. Returns ID=ADDRESS."""
         address = f"127.0.0.1:{free_ports(1, len(made.groups))[0]}"

@@ -19,8 +19,12 @@
 static const char *const payloads[] = {"one", "", "three, which is longer", "4"};
 #define PAYLOADS (sizeof payloads / sizeof payloads[0])
 
-static const struct backup_header source = {
-    .node = 2, .cluster = CLUSTER, .first_offset = FIRST_OFFSET, .end_offset = 7 + PAYLOADS};
+static const struct backup_header source = {.version = BACKUP_VERSION_LARGE,
+                                            .level = LEVEL_SERVED,
+                                            .node = 2,
+                                            .cluster = CLUSTER,
+                                            .first_offset = FIRST_OFFSET,
+                                            .end_offset = 7 + PAYLOADS};
 
 /* Each test has its own file, with a complete backup. */
 struct fixture {
@@ -236,14 +240,14 @@ static void impossible_header_is_refused_despite_a_good_checksum(void **state)
     bad[4].end_offset = BACKUP_OFFSET_LIMIT;
     bad[5].state = BACKUP_EMPTY_STATE;
     bad[6].more[3] = 1;
+    bad[7].version = bad[10].version = BACKUP_VERSION;
+    bad[7].level = bad[10].level = 0;
     bad[7].group_count = 2; /* Format 1 has no sets. */
     backup_choose_format(&bad[8], LEVEL_NEWEST + 1);
     bad[9].group = 2;
     bad[9].group_count = 2;
-    backup_choose_format(&bad[9], LEVEL_NEWEST);
     bad[10].protection = PROTECTION_KEYS; /* Format 1 has none. */
     bad[11].protection = PROTECTION_ENCRYPTION;
-    backup_choose_format(&bad[11], LEVEL_NEWEST);
     bad[12].log_id = 1;
     bad[13].state = BACKUP_STORES_STATE + 1;
     backup_choose_format(&bad[13], LEVEL_NEWEST);
@@ -299,7 +303,7 @@ static void restore_id_is_parsed_from_its_text_alone(void **state)
     struct restore_id found;
     char text[RESTORE_ID_BYTES];
     assert_true(restore_id_parse(restore_id_format(&id, text), &found));
-    assert_memory_equal(&found, &id, offsetof(struct restore_id, resolved_crc));
+    assert_memory_equal(&found, &id, sizeof id);
     for (uint32_t i = 0; text[i] != '\0'; i++) {
         char kept = text[i];
         for (const char *bad = "gG A\n"; *bad != '\0'; bad++) {
@@ -326,7 +330,7 @@ static void restore_id_depends_on_what_machines_must_agree_on(void **state)
     strcpy(same.nodes[1].data, "elsewhere");
     same.size_bytes = 1;
     struct restore_id again = restore_id_of(1, &same, &reader.header, &reader.trailer);
-    assert_memory_equal(&again, &id, offsetof(struct restore_id, resolved_crc));
+    assert_memory_equal(&again, &id, sizeof id);
     struct config others[5];
     for (uint32_t i = 0; i < 5; i++) {
         others[i] = config;
@@ -354,29 +358,17 @@ static void restore_id_depends_on_what_machines_must_agree_on(void **state)
     assert_int_not_equal(again.backup_crc, id.backup_crc);
 }
 
-static void restore_id_covers_host_names_as_typed(void **state)
+static void restore_id_covers_host_names_as_typed(void **)
 {
-    (void)state;
-    const struct backup_trailer trailer = {0};
-    for (uint32_t version = BACKUP_VERSION; version <= BACKUP_VERSION_LOG_ID; version++) {
-        const struct backup_header header = {.version = (uint16_t)version};
-        struct config config = three_nodes();
-        struct restore_id own = restore_id_of(1, &config, &header, &trailer);
-        assert_int_equal(own.configuration_crc, own.resolved_crc); /* As in released versions. */
-        strcpy(config.nodes[1].host, "pod-2");
-        config.nodes[1].port = config.nodes[1].address.port;
-        const struct restore_id first = restore_id_of(1, &config, &header, &trailer);
-        const struct restore_id released = {.configuration_crc = first.resolved_crc};
-        own = first;
-        assert_true(restore_id_accepts_configuration(&own, &released));
-        assert_int_equal(own.configuration_crc, released.configuration_crc);
-        config.nodes[1].address = (struct nic_address){0}; /* The name is not found. */
-        own = restore_id_of(1, &config, &header, &trailer);
-        assert_true(restore_id_accepts_configuration(&own, &first));
-        strcpy(config.nodes[1].host, "pod-4");
-        own = restore_id_of(1, &config, &header, &trailer);
-        assert_false(restore_id_accepts_configuration(&own, &first));
-    }
+    const struct backup_trailer trailer = {};
+    struct config config = three_nodes();
+    strcpy(config.nodes[1].host, "pod-2");
+    config.nodes[1].port = config.nodes[1].address.port;
+    const uint32_t first = restore_id_of(1, &config, &source, &trailer).configuration_crc;
+    config.nodes[1].address = (struct nic_address){}; /* The name is not found. */
+    assert_int_equal(restore_id_of(1, &config, &source, &trailer).configuration_crc, first);
+    strcpy(config.nodes[1].host, "pod-4");
+    assert_int_not_equal(restore_id_of(1, &config, &source, &trailer).configuration_crc, first);
 }
 
 static void store_ids_differ_by_node_and_by_restore(void **state)
@@ -411,7 +403,7 @@ static void write_state(struct fixture *fixture, const char *name, struct sessio
     backup_state_begin(&state, &positions, false);
     backup_state_add(&state, &session);
     header.state = backup_kind_of(&state.header);
-    backup_choose_format(&header, LEVEL_MEMBERS);
+    backup_choose_format(&header, LEVEL_SERVED);
     backup_begin(&writer, fopen(fixture->path, "w+be"), &header);
     backup_put_state(&writer, &state);
     assert_int_equal(backup_end(&writer), 0);
@@ -434,6 +426,7 @@ static void backup_names_its_log_and_tells_an_empty_state_from_a_missing_one(voi
         (void)read_all(fixture->path, &fault);
         assert_int_equal(fault.code, 0);
         assert_int_equal(reader.header.log_id, 77);
+        assert_int_equal(backup_level(&reader.header), LEVEL_SERVED);
         assert_int_equal(backup_kind_of(&reader.state.header), kind);
     }
 }

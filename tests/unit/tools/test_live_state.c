@@ -2,6 +2,7 @@
  * a restore makes of a state. */
 #include "engine/tools/backup/live_state.h"
 
+#include "engine/base/level.h"
 #include "engine/base/restore_mark.h"
 #include "tests/support/cmocka.h"
 
@@ -13,17 +14,17 @@ constexpr uint64_t END = 100;
 static struct live_state live; /* Large, like the next. */
 static struct backup_state saved;
 
-static bool list_at(uint32_t level, const char *name, struct wire_session listed)
+static bool try_list(const char *name, struct wire_session listed)
 {
     listed.epoch = listed.epoch != 0 ? listed.epoch : 1;
     listed.name_bytes = (uint8_t)strlen(name);
     memcpy(listed.name, name, listed.name_bytes);
-    return live_state_add(&live, &listed, level);
+    return live_state_add(&live, &listed);
 }
 
 static void list(const char *name, struct wire_session listed)
 {
-    assert_true(list_at(LEVEL_NEWEST, name, listed));
+    assert_true(try_list(name, listed));
 }
 
 static void note(struct thole_item record)
@@ -34,7 +35,7 @@ static void note(struct thole_item record)
 static void save(void)
 {
     live_state_save(&live, &saved);
-    assert_true(backup_state_header_is_valid(&saved.header, live.level));
+    assert_true(backup_state_header_is_valid(&saved.header, LEVEL_SERVED));
     assert_true(backup_state_is_valid(&saved, END));
 }
 
@@ -112,18 +113,16 @@ static void name_that_is_listed_twice_keeps_its_older_session(void **)
     assert_int_equal(find("lock:a").epoch, 8);
 }
 
-static void list_ends_where_the_level_allows_no_more(void **)
+static void list_ends_where_a_log_has_no_more(void **)
 {
-    for (uint32_t level = LEVEL_FIRST; level <= LEVEL_SESSIONS; level++) {
-        char name[16] = "0";
-        live_state_begin(&live, END, nullptr, 0);
-        while (list_at(level, name, (struct wire_session){live.count + 1, .next_sequence = 1})) {
-            (void)snprintf(name, sizeof name, "%u", live.count);
-        }
-        save();
-        assert_int_equal(saved.header.session_count, backup_state_sessions_max(level));
-        assert_false(backup_state_adapt(&saved, END, level));
+    char name[16] = "0";
+    live_state_begin(&live, END, nullptr, 0);
+    while (try_list(name, (struct wire_session){live.count + 1, .next_sequence = 1})) {
+        (void)snprintf(name, sizeof name, "%u", live.count);
     }
+    save();
+    assert_int_equal(saved.header.session_count, SESSIONS_MAX);
+    assert_false(backup_state_adapt(&saved, END));
 }
 
 static void restored_positions_end_with_the_records_and_have_no_marks(void **)
@@ -135,11 +134,11 @@ static void restored_positions_end_with_the_records_and_have_no_marks(void **)
     live_state_begin(&live, END, readers, sizeof readers / sizeof readers[0]);
     save();
     assert_int_equal(backup_state_summary(&saved).position_count, 2);
-    assert_true(backup_state_adapt(&saved, 0, LEVEL_NEWEST));
+    assert_true(backup_state_adapt(&saved, 0));
     assert_int_equal(saved.header.position_count, 2);
     assert_int_equal(saved.positions[0].offset, END);
     assert_memory_equal(&saved.positions[1], &readers[3], sizeof readers[3]);
-    assert_false(backup_state_adapt(&saved, 0, LEVEL_NEWEST));
+    assert_false(backup_state_adapt(&saved, 0));
 }
 
 static void mark_of_a_restore_stays_first_and_moves_only_for_a_partial_state(void **)
@@ -150,7 +149,7 @@ static void mark_of_a_restore_stays_first_and_moves_only_for_a_partial_state(voi
     save();
     assert_int_equal(backup_state_summary(&saved).session_count, 1);
     for (uint64_t unknown_end = 0; unknown_end <= END; unknown_end += END) {
-        assert_true(backup_state_adapt(&saved, unknown_end, LEVEL_NEWEST));
+        assert_true(backup_state_adapt(&saved, unknown_end));
         assert_true(backup_state_is_valid(&saved, END));
         assert_int_equal(saved.header.session_count, 2);
         assert_int_equal(find(RESTORE_MARK_NAME).id, RESTORE_MARK_ID);
@@ -166,7 +165,7 @@ int main(void)
         cmocka_unit_test(numbers_without_a_copied_record_count_as_refused),
         cmocka_unit_test(session_keeps_its_newest_runs),
         cmocka_unit_test(name_that_is_listed_twice_keeps_its_older_session),
-        cmocka_unit_test(list_ends_where_the_level_allows_no_more),
+        cmocka_unit_test(list_ends_where_a_log_has_no_more),
         cmocka_unit_test(restored_positions_end_with_the_records_and_have_no_marks),
         cmocka_unit_test(mark_of_a_restore_stays_first_and_moves_only_for_a_partial_state),
     };
