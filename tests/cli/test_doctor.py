@@ -28,7 +28,7 @@ class DoctorCase(CommandCase):
         rows = found["rows"]
         for row in rows:
             self.assertEqual(sorted(row),
-                             ["condition", "current", "fix", "mend", "required", "severity"])
+                             ["condition", "current", "fix", "required", "severity"])
             self.assertIn(row["severity"], SEVERITIES)
             self.assertTrue(row["condition"] and row["current"] and row["required"])
         errors = [row for row in rows if row["severity"] == "error"]
@@ -56,7 +56,6 @@ class Doctor(DoctorCase):
             line = [line for line in process.stdout.splitlines()
                     if re.match(f"{row['severity']} +{re.escape(row['condition'])}  ", line)]
             self.assertEqual(len(line), 1, row)
-            self.assertEqual(row["fix"], row["mend"])
             if row["fix"]:
                 self.assertIn(f"fix: {row['fix']}", process.stdout)
         self.assertRegex(process.stdout, r"\n\d+ ok, \d+ notes, \d+ warnings, \d+ errors\n$")
@@ -64,7 +63,7 @@ class Doctor(DoctorCase):
     def test_a_node_is_told_to_format_and_then_that_its_log_is_written(self):
         config = self.configuration(size="16MiB")
         rows = self.examine("-c", config, "--node", "1")
-        self.assertEqual(rows["log pre-written"]["mend"], f"thole format -c {config} --node 1")
+        self.assertEqual(rows["log pre-written"]["fix"], f"thole format -c {config} --node 1")
         self.assertIn("16 MiB", rows["space"]["required"])
         self.assert_exit(thole("format", "-c", config, "--node", "1"), 0)
         rows = self.examine("-c", config)
@@ -83,8 +82,8 @@ class Doctor(DoctorCase):
         row = self.examine("-c", config)["log pre-written"]
         self.assertEqual(row["severity"], "warning")
         self.assertIn("1 MiB", row["current"])
-        self.assertIn("mv log.new log", row["mend"])
-        done = subprocess.run(["sh", "-c", row["mend"]], cwd=self.folder, capture_output=True,
+        self.assertIn("mv log.new log", row["fix"])
+        done = subprocess.run(["sh", "-c", row["fix"]], cwd=self.folder, capture_output=True,
                               text=True, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(self.examine("-c", config)["log pre-written"]["severity"], "ok")
@@ -102,7 +101,7 @@ class Doctor(DoctorCase):
         self.assertIn("the log is truncated: the file has 12582912 bytes", row["current"])
         self.assertIn("truncated", thole("start", "-c", config, "--node", "1").stderr)
         self.assertIn("thole member replace", row["current"])
-        self.assertEqual(row["mend"], "")
+        self.assertEqual(row["fix"], "")
         os.remove(log)
         self.assert_exit(thole("format", "-c", config, "--node", "1"), 0)
         with open(log, "r+b") as file:
@@ -110,7 +109,7 @@ class Doctor(DoctorCase):
             file.seek(131072)
             file.write(bytes(range(256)) * 16)
         row = self.examine("-c", config)["log whole"]
-        self.assertEqual((row["severity"], row["mend"]), ("error", ""))
+        self.assertEqual((row["severity"], row["fix"]), ("error", ""))
         self.assertIn("neither copy of slot 0", row["current"])
         with open(config, encoding="ascii") as file:
             text = file.read()
@@ -179,7 +178,7 @@ class Doctor(DoctorCase):
         row = self.examine("--dir", "/dev/shm/not-there")["filesystem"]
         self.assertEqual(row["severity"], "error")
         self.assertIn("tmpfs", row["current"])
-        self.assertEqual(row["mend"], "findmnt --types ext4,xfs")
+        self.assertEqual(row["fix"], "findmnt --types ext4,xfs")
         self.assertEqual(thole("demo", "--dir", f"/dev/shm/thole-{os.getpid()}").returncode, 3)
         shutil.rmtree(f"/dev/shm/thole-{os.getpid()}", ignore_errors=True)
 
@@ -203,14 +202,14 @@ class Doctor(DoctorCase):
     def test_a_cpu_that_is_not_there_is_an_error(self):
         row = self.examine("--cpu", "1023")["poller's CPU"]
         self.assertEqual(row["severity"], "error")
-        self.assertTrue(row["mend"].startswith("thole demo --cpu "), row["mend"])
+        self.assertTrue(row["fix"].startswith("thole demo --cpu "), row["fix"])
 
     def test_a_poller_that_yields_never_shares_the_disks_cpu(self):
         row = self.examine("--idle", "spin")["poller beside the disk"]
         if row["severity"] not in ["warning", "note"]:
             self.skipTest(f"this machine's disk has not the trap: {row['current']}")
-        self.assertEqual(row["mend"], "thole demo --idle yield")
-        flags = row["mend"].split()[2:]
+        self.assertEqual(row["fix"], "thole demo --idle yield")
+        flags = row["fix"].split()[2:]
         self.assertEqual(self.examine(*flags)["poller beside the disk"]["severity"], "ok")
 
     def limited_group(self):
@@ -236,10 +235,10 @@ class Doctor(DoctorCase):
         row = self.examine(before=inside)["CPU quota"]
         self.assertEqual(row["severity"], "warning")
         self.assertIn("0.50 CPUs: 50000 us in each 100000 us", row["current"])
-        self.assertIn(file, row["mend"])
+        self.assertIn(file, row["fix"])
         if shutil.which("sudo") is None:
-            row["mend"] = row["mend"].replace("sudo ", "")
-        subprocess.run(["sh", "-c", row["mend"]], check=True, capture_output=True)
+            row["fix"] = row["fix"].replace("sudo ", "")
+        subprocess.run(["sh", "-c", row["fix"]], check=True, capture_output=True)
         self.assertNotIn("CPU quota", self.examine(before=inside))
 
     def test_a_port_in_use_is_named(self):
@@ -249,14 +248,14 @@ class Doctor(DoctorCase):
             other.bind(("127.0.0.1", self.ports[0]))
             row = self.examine("-c", config)["UDP port"]
         self.assertEqual(row["severity"], "error")
-        self.assertIn(str(self.ports[0]), row["mend"])
+        self.assertIn(str(self.ports[0]), row["fix"])
 
     def test_whom_a_folder_is_shut_to_is_told_so(self):
         harness.need_root("becoming another user")
         os.chmod(self.folder, 0o755)
         row = self.examine(before=harness.NOBODY)["O_DIRECT, O_DSYNC"]
         self.assertEqual(row["severity"], "note")
-        self.assertEqual(row["mend"], "ls -ld .")
+        self.assertEqual(row["fix"], "ls -ld .")
 
     def test_every_driver_of_dpdk_that_a_spec_may_name_is_known(self):
         config = self.configuration()
@@ -327,7 +326,7 @@ class Net(CommandCase):
                 self.assertIn(f"--net {port['spec']} ", text.stdout)
                 for against in port["against"]:
                     self.assertIn(against["why"], text.stdout)
-                    self.assertIn(f"`{against['mend']}`", against["why"])
+                    self.assertIn(f"`{against['fix']}`", against["why"])
 
     def test_an_interface_that_is_not_there_exits_3_and_a_missing_name_2(self):
         process = thole("net", "show", "nowhere0")

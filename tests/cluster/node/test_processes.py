@@ -29,8 +29,8 @@ class Election(Light):
         for node in found["nodes"]:
             self.assertEqual(set(node), {
                 "id", "address", "reachable", "role", "term", "commit_index", "durable_index",
-                "log_start_offset", "log_end_offset", "durability", "behind", "faulty", "bounded",
-                "slow_disk", "posix_disk", "unmended", "full", "diverged", "lags",
+                "log_start_offset", "log_end_offset", "durability", "behind", "faulty",
+                "slow_disk", "posix_disk", "full", "diverged", "lags",
                 "log_room_bytes", "log_used_bytes", "level_known", "version", "has_vote_threshold",
                 "unrepaired", "member", "lag_persists", "overloaded"})
             self.assertIs(node["member"], True)

@@ -226,7 +226,7 @@ class Content(Devices):
         self.assert_exit(thole("start", "-c", made.path, "--node", "1"), 3, "thole format")
         rows, code = self.look(made)
         self.assertEqual((rows["log pre-written"]["severity"], code), ("note", 0))
-        self.assertIn("thole format", rows["log pre-written"]["mend"])
+        self.assertIn("thole format", rows["log pre-written"]["fix"])
         self.assertEqual(rows["space"]["severity"], "ok")
         made = self.on([device], size="64MiB")
         done = thole("format", "-c", made.path, "--node", "1")
@@ -284,7 +284,7 @@ class Filesystems(Devices):
         self.assert_exit(done, 3, MENDING, *words)
         rows, code = self.look(made, place)
         row = next(row for row in rows.values() if row["severity"] == "error")
-        self.assertEqual((row["mend"], code), (MENDING, 1))
+        self.assertEqual((row["fix"], code), (MENDING, 1))
         self.assertIn(words[0], row["current"])
 
     def test_force_replaces_a_log_only_by_one_that_fits(self):
@@ -352,7 +352,7 @@ class Filesystems(Devices):
             out.write(text)
         refused = thole("start", "-c", made.path, "--node", "1", place=place)
         self.assert_exit(refused, 3, "`nobarrier`", "mount -o remount,barrier")
-        self.assertEqual(place.run("sh", "-c", row["mend"].replace("sudo ", "")).returncode, 0)
+        self.assertEqual(place.run("sh", "-c", row["fix"].replace("sudo ", "")).returncode, 0)
         made.start()
         made.wait_healthy()
 

@@ -356,7 +356,7 @@ class Damaged(Logs):
         rows = self.doctor(config)
         self.assertEqual(rows["log whole"]["severity"], "warning")
         self.assertIn("damaged", rows["log whole"]["current"])
-        self.assertEqual(rows["log whole"]["mend"], f"thole start -c {config} --node 1")
+        self.assertEqual(rows["log whole"]["fix"], f"thole start -c {config} --node 1")
         log.flip_at(*[offset + 70 for offset in SUPERBLOCKS])
         rows = self.doctor(config)
         self.assertEqual(rows["log whole"]["severity"], "error")

@@ -145,16 +145,12 @@ class Mending(cluster.Light):
         self.made[2].wait_serving()
         self.assertIn("node 2 serves with a log truncated after index", self.made[2].said())
         found = self.made.status()
-        self.assertEqual([node["bounded"] for node in found["nodes"]], [None, True, None])
         self.assertEqual([node["has_vote_threshold"] for node in found["nodes"]],
                          [None, True, None])
         self.assertIn("node 2 has lost the end of its log", found["notes"])
         self.made[2].kill()
         shown = json.loads(thole("log", "ls", "--json", self.made[2].data).stdout)["superblock"]
         self.assertGreater(shown["vote_threshold"]["index"], shown["truncation"]["index"])
-        for old, new in (("vote_bound", "vote_threshold"), ("cut", "truncation"),
-                         ("boot", "incarnation")):
-            self.assertEqual(shown[old], shown[new])
         self.made[2].start(waits=False)
         self.made[1].start()
         self.made[3].start()
@@ -191,7 +187,8 @@ class Mending(cluster.Light):
         for node in self.made.nodes:
             node.wait_serving()
         found = self.made.wait_status(
-            lambda found: [node["bounded"] for node in found["nodes"]] == [True] * 3, "all bound")
+            lambda found: [node["has_vote_threshold"] for node in found["nodes"]] == [True] * 3,
+            "all bound")
         self.assertFalse(found["available"])
         for node in self.made.nodes:
             self.assertIn("`thole start --discard-suspect` on each gives up", node.said())

@@ -123,7 +123,7 @@ class Scrub(cluster.Light):
         self.made.wait(lambda: self.counted(hurt, "scrub_waiting") == 1 and
                        self.counted(leader, "scrub_waiting") == 1, "both wait")
         found = self.made.status()
-        self.assertEqual([node["unmended"] for node in found["nodes"]],
+        self.assertEqual([node["unrepaired"] for node in found["nodes"]],
                          [None if number == away else True for number in (1, 2, 3)])
         self.assertTrue(found["available"])
         self.assertIn(f"node {hurt} serves, but its log has damaged entries", found["notes"])
