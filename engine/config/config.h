@@ -157,7 +157,7 @@ const char *config_key_section(enum config_key key);
 /* Whether the value is the path of a file or a folder. */
 bool config_key_is_path(enum config_key key);
 
-/* Whether `thole config` omits the key if the file does, because released programs refuse it. */
+/* Whether `thole config` omits the key if the file does, because older releases refuse it. */
 bool config_key_omits_default(enum config_key key);
 
 /* The default of a size, a rate or a duration. */

@@ -94,8 +94,8 @@ MUST_USE int config_host_check_self(const struct config *config,
 MUST_USE int
 config_host_check_family(const struct config_node *self, enum nic_kind kind, struct fault *fault);
 
-/* Whether it is a multicast or broadcast address of IPv4. No node can serve there, but released
- * programs use the other nodes of such a file. So it counts as a host name that is never found. */
+/* Whether it is a multicast or broadcast address of IPv4. No node can serve there, but a
+ * client can use the other nodes of the file. So it counts as a host name that is never found. */
 bool config_host_is_group(const char *host);
 
 /* Parse HOST:PORT. Returns false if the text is of another form. */

@@ -262,7 +262,6 @@ class Cluster(Log):
             node.format()
 
     def start(self):
-        """All at once: released versions begin at feature level 1 if a node is seconds late."""
         for node in self.nodes:
             node.start(waits=False)
         for node in self.nodes:

@@ -25,7 +25,6 @@ class Case(changing.Light):
         made.format()
         made.start()
         made.wait_healthy()
-        self.assert_exit(made.command("upgrade", "--yes"), 0)
 
         def expect(code: int, *words: str, path: str = made.path) -> None:
             self.assert_exit(thole(*words, "-c", path, program=command), code)

@@ -21,7 +21,7 @@ static uint64_t waited_ns(struct member_steps *steps)
     return cluster_waited_ns(steps->cluster);
 }
 
-/* Versions that cannot list the members get no request, because they would not answer. */
+/* The checks of a change assume the rules of LEVEL_SERVED, so wait for that level. */
 static bool get_members(struct cluster_view *cluster, uint8_t leader, void *context)
 {
     const struct member_steps *steps = context;
@@ -30,7 +30,8 @@ static bool get_members(struct cluster_view *cluster, uint8_t leader, void *cont
         return false;
     }
     ask_members(cluster->asks, cluster_target(cluster, leader, STEP_QUERY_NS), steps->node, view);
-    return cluster_await(cluster) && view->reply.leader == leader && view->reply.bootstrapped;
+    return cluster_await(cluster) && view->reply.leader == leader && view->reply.bootstrapped &&
+           view->reply.level >= LEVEL_SERVED;
 }
 
 bool member_find_leader(struct member_steps *steps)
@@ -87,12 +88,12 @@ bool member_examine_node(struct member_steps *steps)
     const struct ask_target node = {cluster->client, {steps->node, steps->contact}, STEP_QUERY_NS};
     uint64_t known = ask_level_known(cluster, node);
     uint32_t level = cluster->members.reply.level;
-    if (known >= LEVEL_MEMBERS) {
+    if (known >= level) {
         ask_members(cluster->asks, node, 0, &view);
         (void)cluster_await(cluster);
     }
     steps->store = view.sender.store;
-    if (known != 0 && (known < level || known < LEVEL_MEMBERS)) {
+    if (known != 0 && known < level) {
         fault_set(fault, FAULT_FAILED,
                   "nothing was changed: node %u at %s runs a version that does not know feature "
                   "level %u: install a newer one there",

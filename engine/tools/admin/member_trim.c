@@ -1,7 +1,6 @@
 /* member_trim.c: whether a change of the members would delete records. See member_steps.h.
  *
- * The command decides this and not the leader. So it also works with a leader of an older version,
- * and before a new node is a member.
+ * The command decides this and not the leader, so it also works before a new node is a member.
  */
 #include "engine/tools/admin/member_steps.h"
 
@@ -45,7 +44,6 @@ static bool survey_members(struct member_steps *steps, struct retention_survey *
     (void)cluster_await(steps->cluster);
     bool has_leader = retention_survey_collect(survey, &config, answers, view->from);
     survey->voters = view->reply.voters;
-    survey->level = view->reply.level;
     return has_leader;
 }
 

@@ -1,9 +1,8 @@
 /* archive_position.h: what an archiver stores in the cluster, all as positions of readers.
  *
  * NAME is the first offset that the archive still needs, and engine/base/reader_position.h lists
- * its marks. The mark of a gap moves on before NAME does, so that it holds up no trim of any
- * version. The mark of a refusal has a hold mark of its own, because NAME may be absent. Does not
- * know pieces.
+ * its marks. The mark of a gap moves on before NAME does, so that it holds up no trim. The mark
+ * of a refusal has a hold mark of its own, because NAME may be absent. Does not know pieces.
  */
 #ifndef ENGINE_TOOLS_ARCHIVE_ARCHIVE_POSITION_H
 #define ENGINE_TOOLS_ARCHIVE_ARCHIVE_POSITION_H

@@ -68,7 +68,6 @@ int cluster_look_at_health(const struct cluster_set *groups, void *context, stru
     (void)fault;
     cluster_set_look(groups, plan_examination);
     cluster_set_look(groups, plan_trends);
-    cluster_set_look(groups, plan_versions);
     group_agreement_judge(groups);
     return 0;
 }

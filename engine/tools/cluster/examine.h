@@ -29,7 +29,7 @@ view_step examine_members;
 view_step examine_election;  /* Give one that is in progress time to end. */
 view_step examine_facts;     /* The reports of the nodes that answer. */
 view_step examine_versions;  /* Of their programs. That takes their whole reports. */
-view_step examine_leader;    /* Give it time to hear new nodes and to commit earlier entries. */
+view_step examine_leader;    /* Give it time to hear new nodes and to commit its first entries. */
 view_step examine_names;     /* Of sessions. */
 view_step examine_readers;   /* Their positions. */
 view_step examine_addresses; /* Of the members in the replicated configuration. */
@@ -55,7 +55,8 @@ view_step examine_trends_end;
 /* ---- Plans. `check`, `status` and the metrics all run these three lists. ---- */
 
 #define EXAMINE_DETAILS                                                                            \
-    examine_facts, examine_names, examine_readers, examine_addresses, examine_displaced
+    examine_facts, examine_versions, examine_names, examine_readers, examine_addresses,            \
+        examine_displaced
 #define EXAMINE_TESTS                                                                              \
     examine_paths_begin, examine_full_frames, examine_large_frames, examine_paths_end,             \
         examine_unreached, examine_lags

@@ -69,7 +69,6 @@ static void ask_pages(struct cluster_view *view, raft_set nodes)
     }
 }
 
-/* Versions before 0.3.0 count none. */
 static uint64_t pages_of(const struct cluster_view *view, uint32_t slot)
 {
     return report_number(&view->notes[slot].report, REPORT_log_write_pages);
@@ -154,9 +153,6 @@ bool examine_trends(struct cluster_view *view)
 
 static enum lag_cause cause_of(const struct report *leader, raft_set follower)
 {
-    if (report_state(leader, REPORT_lag_by_leader) != REPORT_PRESENT) {
-        return LAG_BY_ANYTHING;
-    }
     if ((report_number(leader, REPORT_lag_by_leader) & follower) != 0) {
         return LAG_BY_LEADER;
     }
@@ -182,7 +178,7 @@ bool examine_trends_end(struct cluster_view *view)
             cause_of(&view->notes[leader].report, view_node(view, i));
         const struct lag_pair first = {view->notes[leader].pages, view->notes[i].pages};
         const struct lag_pair last = {pages_of(view, leader), pages_of(view, i)};
-        if (last.leader != 0 && lag_has_shrunk(first, last, view->clock.waited_ns - view->mark)) {
+        if (lag_has_shrunk(first, last, view->clock.waited_ns - view->mark)) {
             view->answers[i].tests.trend = LAG_PASSES;
         }
     }

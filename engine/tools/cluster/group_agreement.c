@@ -79,7 +79,7 @@ static void judge_members(struct cluster_view *cluster, const struct cluster_vie
     }
 }
 
-/* A new group begins at the newest level, whatever the older groups have. */
+/* A new group begins at the newest level, whatever the other groups have. */
 static void judge_level(struct health *health, const struct cluster_view *first)
 {
     if (health->level != first->health.level) {

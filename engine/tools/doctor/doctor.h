@@ -124,7 +124,7 @@ struct doctor_facts {
     bool accepts_plain;
 };
 
-/* Whether the node seems to run. Before version 0.6.0 only the lock of its log shows that. */
+/* Whether the node seems to run. */
 static inline bool doctor_node_runs(const struct doctor_facts *facts)
 {
     return facts->plan.has_mark || facts->disk.log_locked;

@@ -255,7 +255,7 @@ static void judge_core(const struct doctor_facts *facts, struct doctor_rows *row
 static void judge_clock(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     const struct host *host = &facts->host;
-    if (host->is_arm) { /* Scripts for released versions look this row up on every machine. */
+    if (host->is_arm) { /* Scripts look this row up on every machine. */
         doctor_add(rows, "TSC", DOCTOR_OK, "a counter that is constant and never stops", "%s",
                    "none: Arm's own counter is constant, and never stops");
     } else {

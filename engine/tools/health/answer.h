@@ -44,8 +44,7 @@ struct late_readers {
     struct reader_position lowest;
 };
 
-/* Leaders before version 0.6.0 name no cause. */
-enum lag_cause { LAG_BY_ANYTHING, LAG_BY_LEADER, LAG_BY_PATH, LAG_BY_FOLLOWER };
+enum lag_cause { LAG_BY_LEADER, LAG_BY_PATH, LAG_BY_FOLLOWER };
 
 /* The results of the tests that can take seconds. */
 struct answer_tests {

@@ -39,7 +39,7 @@ bool health_note_slow_votes(struct health *health, const struct health_nodes *no
 void health_warn_lifelines(struct health *health, const struct health_nodes *nodes)
 {
     static const char *const causes[LIFELINE_STATES] = {
-        [LIFELINE_OFF] = "`lifeline = off`, `--lifeline off`, or a version before 0.7.0",
+        [LIFELINE_OFF] = "`lifeline = off` or `--lifeline off`",
         [LIFELINE_OWN_ADDRESS] = ("the DPDK port has its own address: " OWN_ADDRESS_REMEDY),
         [LIFELINE_NO_LISTENER] = "cannot listen: see the node's messages",
         [LIFELINE_NO_CONNECTION] = "no connection to the leader: let firewalls and NATs pass TCP",
@@ -50,7 +50,7 @@ void health_warn_lifelines(struct health *health, const struct health_nodes *nod
     raft_set in[LIFELINE_STATES] = {0};
     for (uint32_t i = 0; i < nodes->count; i++) {
         const struct node_answer *answer = &nodes->answers[i];
-        if (answer->reachable && answer->report.is_complete &&
+        if (answer->reachable && answer_has(answer, REPORT_lifeline) &&
             answer->status.leader == health->leader &&
             answer_number(answer, REPORT_lifeline) < LIFELINE_STATES) {
             in[answer_number(answer, REPORT_lifeline)] |= set_of(nodes->ids[i]);
@@ -58,11 +58,10 @@ void health_warn_lifelines(struct health *health, const struct health_nodes *nod
     }
     /* If no node can have a lifeline, the operator has chosen that and needs no warning. */
     if ((in[LIFELINE_WORKS] | in[LIFELINE_NO_LISTENER] | in[LIFELINE_NO_CONNECTION]) == 0) {
-        bool is_off = in[LIFELINE_OFF] != 0 && answer_has(nodes->leader, REPORT_lifeline);
         health->no_lifelines = in[LIFELINE_OWN_ADDRESS] != 0
                                    ? "the DPDK ports have their own addresses: " OWN_ADDRESS_REMEDY
-                               : is_off ? "`lifeline = off` or `--lifeline off`"
-                                        : NULL;
+                               : in[LIFELINE_OFF] != 0 ? causes[LIFELINE_OFF]
+                                                       : NULL;
         return;
     }
     if (!set_has(in[LIFELINE_WORKS], health->leader)) {

@@ -8,7 +8,6 @@
 
 struct retention_survey {
     uint8_t leader; /* Its facts are known. */
-    uint32_t level;
     raft_set voters;
     raft_set known;                                     /* The members that have reported, ... */
     const struct node_answer *answers[NODE_ID_MAX + 1]; /* ... by id. Borrowed. */

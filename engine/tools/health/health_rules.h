@@ -118,4 +118,12 @@ health_rule health_warn_disks;
 /* Warn if times stand still, a clock is wrong, or a file's `retention_age` is not in force. */
 health_rule health_warn_time;
 
+/* ---- health_versions.c ---- */
+
+/* Note the nodes whose programs are too old to work with this one. */
+health_rule health_note_versions;
+
+/* Note a leader that accepts no records, because it has not raised the feature level yet. */
+health_rule health_note_level;
+
 #endif

@@ -161,7 +161,6 @@ static void exec_node(const struct lab *lab, uint32_t number, int output)
     leave_terminal();
     (void)snprintf(node, sizeof node, "%u", number);
     (void)snprintf(slow, sizeof slow, "0,file=n%u.slow", number);
-    /* A flag, because the lab's clients share its file, and released programs refuse the key. */
     (void)snprintf(lifeline, sizeof lifeline, "--lifeline=" LAB_KERNEL_ADDRESS, number);
     (void)execl(program, "thole", "start", "-c", LAB_CONFIG, "--node", node, "--idle", lab->idle,
                 "--slow-disk", slow, strcmp(lab->spec, "udp") != 0 ? lifeline : NULL, (char *)NULL);

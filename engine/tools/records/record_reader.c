@@ -260,8 +260,7 @@ int record_reader_deliver(struct record_reader *reader, struct fault *fault)
     if (thole_reader_meets_untimed(reader->reader)) {
         fprintf(stderr,
                 "thole: the period may be wrong: the records before offset %" PRIu64
-                " have no time, and count as older than any. Records get times from feature level "
-                "4 on: see `thole upgrade`\n",
+                " have no time, and count as older than any\n",
                 reader->range.since_ns != 0 ? reader->bounds.period_start
                                             : reader->bounds.period_end);
     }

@@ -131,7 +131,7 @@ static const struct option_row start_options[] = {
      OPTION_WITHIN(struct start, groups, read_list, 0, GROUPS_MAX - 1)},
     {"lifeline", "off|IP[:PORT]",
      "Use no TCP port for lifelines, or this address of the kernel. It does what `lifeline` does "
-     "in the configuration, which older programs refuse",
+     "in the configuration",
      OPTION_TEXT(struct start, lifeline)},
     {"name-wait", "DURATION",
      "How long to wait while the node's own host name is missing or has an address that this "

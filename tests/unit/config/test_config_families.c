@@ -73,7 +73,7 @@ static void unusable_address_is_refused_with_its_cause_and_line(void **state)
     assert_non_null(strstr(fault.text, "same address"));
 }
 
-/* Released programs read such a file, and use its other nodes. */
+/* A client uses the other nodes of such a file. */
 static void multicast_address_keeps_only_its_own_node_from_serving(void **state)
 {
     (void)state;

@@ -53,7 +53,6 @@ static uint64_t examine_with(view_step *step, uint64_t commit_ns)
     memcpy(view.answers, w.answers, sizeof view.answers);
     first_commit_ns = commit_ns;
     set_fact(&view.answers[LEADER_SLOT], REPORT_commit_inherited, commit_ns > 0);
-    set_fact(&view.answers[LEADER_SLOT], REPORT_level, LEVEL_NEWEST);
     view_begin(&view, plan);
     uint64_t now_ns = 0;
     while (view_is_running(&view) && now_ns < 2ull * EXAMINE_SETTLE_NS) {

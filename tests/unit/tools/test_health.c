@@ -2,6 +2,7 @@
 #include "engine/base/fitness.h"
 #include "engine/tools/health/health.h"
 
+#include "engine/base/level.h"
 #include "tests/support/answers.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/settings.h"
@@ -286,17 +287,6 @@ static void session_names_are_a_warning_when_they_run_out(void **state)
     struct world w = sound();
     char line[HEALTH_LINE_BYTES];
     w.answers[0].names = w.answers[0].names_max = 256;
-    set_fact(&w.answers[1], REPORT_level, 1);
-    w.answers[1].names = 255;
-    w.answers[1].names_max = 256;
-    judge(&w);
-    assert_int_equal(w.health.warning_count, 0);
-    w.answers[1].names = 256;
-    judge(&w);
-    assert_true(w.health.healthy);
-    assert_non_null(
-        strstr(health_line(&w.health, line), "remembers 256 session names and forgets"));
-    set_fact(&w.answers[1], REPORT_level, 2);
     w.answers[1].names_max = 10000;
     w.answers[1].names = 7999;
     judge(&w);
@@ -447,6 +437,54 @@ static void node_behind_the_log_start_is_named(void **state)
     assert_non_null(strstr(health_line(&w.health, line), "node 3 fell behind"));
 }
 
+static void set_program(struct node_answer *answer, const char *version, uint32_t level_known)
+{
+    strcpy(answer->version, version);
+    set_fact(answer, REPORT_level, min_u32(level_known, LEVEL_SERVED));
+    set_fact(answer, REPORT_level_known, level_known);
+}
+
+static void node_of_a_version_before_0_9_0_is_the_first_failure(void **)
+{
+    static const struct {
+        const char *version;
+        uint32_t level_known;
+        const char *remedy; /* Null: the node is new enough. */
+    } rows[] = {
+        {"", 1, "stop all"},      {"0.4.0", 5, "stop all"}, {"0.5.0", 6, "one node"},
+        {"0.8.0", 6, "one node"}, {"0.9.0", 6, nullptr},    {"0.10.0", 6, nullptr},
+        {"1.0.0", 7, nullptr},    {"", 6, nullptr},
+    };
+    for (uint32_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct world w = sound();
+        set_program(&w.answers[2], rows[i].version, rows[i].level_known);
+        judge(&w);
+        assert_int_equal(w.health.healthy, rows[i].remedy == nullptr);
+        w.answers[0].reachable = false;
+        judge(&w);
+        assert_int_equal(w.health.notes[0].finding,
+                         rows[i].remedy != nullptr ? FINDING_version_too_old : FINDING_node_silent);
+        assert_true(rows[i].remedy == nullptr ||
+                    (has_note(&w, rows[i].remedy) && has_note(&w, "node 3")));
+    }
+}
+
+static void low_level_makes_a_cluster_unavailable_unless_0_9_0_leads(void **)
+{
+    for (uint32_t level = LEVEL_FIRST; level <= LEVEL_SERVED; level++) {
+        struct world w = sound();
+        set_program(&w.answers[1], "0.9.0", LEVEL_SERVED);
+        set_fact(&w.answers[1], REPORT_level, level);
+        judge(&w);
+        assert_true(w.health.healthy);
+        strcpy(w.answers[1].version, "0.10.0");
+        judge(&w);
+        assert_int_equal(w.health.available, level == LEVEL_SERVED);
+        assert_int_equal(w.health.found[FINDING_leader_not_ready], level < LEVEL_SERVED);
+        assert_int_equal(has_note(&w, "thole trim"), level < LEVEL_SERVED);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -462,6 +500,8 @@ int main(void)
         cmocka_unit_test(majority_of_new_logs_beside_an_old_one_names_the_remedy),
         cmocka_unit_test(fullest_log_without_retention_is_a_warning_from_80_percent_on),
         cmocka_unit_test(session_names_are_a_warning_when_they_run_out),
+        cmocka_unit_test(node_of_a_version_before_0_9_0_is_the_first_failure),
+        cmocka_unit_test(low_level_makes_a_cluster_unavailable_unless_0_9_0_leads),
         cmocka_unit_test(leader_that_does_not_answer_does_not_count),
         cmocka_unit_test(leader_of_the_highest_term_counts),
         cmocka_unit_test(voters_that_cannot_lead_are_no_election),

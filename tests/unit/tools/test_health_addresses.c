@@ -249,8 +249,7 @@ static void wrong_address_in_a_followers_file_is_named_while_the_leader_serves(v
     assert_false(w.health.healthy);
     assert_false(w.health.mismatch);
     w = addressed();
-    report_set_address(&w.answers[0].report, 3,
-                       (struct nic_address){0}); /* A node of an older version. */
+    report_set_address(&w.answers[0].report, 3, (struct nic_address){0});
     judge(&w);
     assert_true(w.health.healthy);
 }

@@ -6,9 +6,8 @@
 
 #include <string.h>
 
-#define RELEASED LIFELINE_STATES /* The node's report lacks the item. */
-#define FAST_NS  1000000u
-#define SLOW_NS  200000000u
+#define FAST_NS 1000000u
+#define SLOW_NS 200000000u
 
 /* All nodes are candidates, and node 3 took `write_ns` to save its latest vote. */
 static struct world electing(uint64_t write_ns)
@@ -82,13 +81,12 @@ static void missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_h
         const char *words; /* NULL: the line does not mention lifelines. */
     } rows[] = {
         {{LIFELINE_WORKS, LIFELINE_WORKS, LIFELINE_WORKS}, false, NULL},
-        {{RELEASED, RELEASED, RELEASED}, false, NULL},
         {{LIFELINE_OFF, LIFELINE_OFF, LIFELINE_OFF}, false, "lifeline = off"},
         {{LIFELINE_OWN_ADDRESS, LIFELINE_OWN_ADDRESS, LIFELINE_OWN_ADDRESS},
          false,
          "`lifeline` in [node"},
         {{LIFELINE_WORKS, LIFELINE_WORKS, LIFELINE_OWN_ADDRESS}, true, "node 3 (the DPDK"},
-        {{LIFELINE_NO_CONNECTION, RELEASED, LIFELINE_NO_CONNECTION}, true, "on node 2 ("},
+        {{LIFELINE_NO_CONNECTION, LIFELINE_OFF, LIFELINE_NO_CONNECTION}, true, "on node 2 ("},
         {{LIFELINE_NO_LISTENER, LIFELINE_WORKS, LIFELINE_WORKS}, true, "node 1 (cannot listen"},
         {{LIFELINE_NO_CONNECTION, LIFELINE_WORKS, LIFELINE_NO_CONNECTION}, true, "nodes 1, 3 (no"},
     };
@@ -97,7 +95,6 @@ static void missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_h
         struct world w = sound();
         for (uint32_t i = 0; i < NODES; i++) {
             set_fact(&w.answers[i], REPORT_lifeline, rows[row].states[i]);
-            w.answers[i].report.is_present[REPORT_lifeline] = rows[row].states[i] != RELEASED;
         }
         judge(&w);
         (void)health_line(&w.health, line);

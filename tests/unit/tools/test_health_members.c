@@ -178,7 +178,6 @@ static void lag_that_persists_is_one_warning_or_part_of_a_note(void **state)
     assert_healthy_with_warning("nodes 2, 3 does not shrink: node 3 lacks 15000");
     answers[1].tests.trend = LAG_PASSES;
     answers[2].tests.lags = true;
-    assert_available_with_note("raise `catchup` in [raft]");
     answers[2].tests.lag_cause = LAG_BY_LEADER;
     assert_available_with_note("does not shrink. The leader's disk");
     answers[2].tests.lag_cause = LAG_BY_PATH;
@@ -189,11 +188,12 @@ static void lag_that_persists_is_one_warning_or_part_of_a_note(void **state)
     for (uint32_t i = 3; i < NODES_MAX; i++) {
         answers[i].tests.lags = answers[i].tests.advances = true;
         answers[i].tests.trend = LAG_PERSISTS;
+        answers[i].tests.lag_cause = LAG_BY_PATH;
         answers[i].tests.lag_entries = UINT64_MAX;
     }
     health_judge(&health, &config, answers);
     assert_true(health.healthy);
-    assert_non_null(strstr(health.warnings[0].text, "`catchup` in [raft]")); /* Its end fits. */
+    assert_non_null(strstr(health.warnings[0].text, "Lower the load")); /* Its end fits. */
 }
 
 static void member_that_the_file_lacks_or_misplaces_is_only_a_warning(void **state)

@@ -1,5 +1,4 @@
 /* test_health_retention.c: which differences of retentions and sizes would delete records. */
-#include "engine/base/level.h"
 #include "engine/raft/quorum.h"
 #include "engine/tools/health/health_retention.h"
 #include "tests/support/answers.h"
@@ -15,10 +14,9 @@ static struct node_answer answers[5];
 static char text[HEALTH_NOTE_BYTES];
 
 /* The logs have 32 MiB, of which 16 MiB are used. */
-static struct retention_survey survey_of(uint32_t level, uint64_t retention_bytes)
+static struct retention_survey survey_of(uint64_t retention_bytes)
 {
-    struct retention_survey survey = {
-        .leader = 1, .level = level, .voters = VOTERS, .known = VOTERS | set_of(4)};
+    struct retention_survey survey = {.leader = 1, .voters = VOTERS, .known = VOTERS | set_of(4)};
     for (uint32_t id = 1; id <= 4; id++) {
         answers[id] = (struct node_answer){0};
         set_fact(&answers[id], REPORT_log_room_bytes, 31 * MIB);
@@ -35,7 +33,7 @@ static struct retention_survey survey_of(uint32_t level, uint64_t retention_byte
 static void difference_is_named_with_what_the_shortest_retention_deletes(void **state)
 {
     (void)state;
-    struct retention_survey survey = survey_of(LEVEL_RETENTION, 24 * MIB);
+    struct retention_survey survey = survey_of(24 * MIB);
     assert_false(retention_differs(&survey, survey.known, text));
     set_fact(&answers[2], REPORT_log_retention_bytes, 0);
     assert_true(retention_differs(&survey, survey.known, text));
@@ -50,43 +48,38 @@ static void difference_is_named_with_what_the_shortest_retention_deletes(void **
 static void small_voter_forces_a_trim_only_with_a_retention_and_records_beyond_it(void **state)
 {
     (void)state;
-    struct retention_survey survey = survey_of(LEVEL_RETENTION, 24 * MIB);
+    struct retention_survey survey = survey_of(24 * MIB);
     set_fact(&answers[4], REPORT_log_ring_bytes, 18 * MIB);
     assert_true(retention_exceeds_log(&survey, survey.known, text));
     assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
     set_fact(&answers[4], REPORT_log_segment_bytes, 2 * MIB);
     assert_true(retention_forces_trim(&survey, VOTERS | set_of(4), text));
     assert_false(retention_forces_trim(&survey, VOTERS & ~set_of(3), text));
-    survey = survey_of(LEVEL_RETENTION, 0);
+    survey = survey_of(0);
     set_fact(&answers[4], REPORT_log_ring_bytes, 8 * MIB);
     assert_false(retention_exceeds_log(&survey, survey.known, text));
     assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
 }
 
-static void short_retention_of_a_new_voter_forces_a_trim_only_below_its_level(void **state)
+static void short_retention_of_a_new_voter_forces_no_trim(void **)
 {
-    (void)state;
-    for (uint32_t level = LEVEL_MEMBERS; level <= LEVEL_RETENTION; level++) {
-        struct retention_survey survey = survey_of(level, 0);
-        set_fact(&answers[4], REPORT_log_retention_bytes, 2 * MIB);
-        assert_int_equal(retention_forces_trim(&survey, VOTERS | set_of(4), text),
-                         level < LEVEL_RETENTION);
-        set_fact(&answers[4], REPORT_log_retention_bytes, 16 * MIB);
-        assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
-    }
+    struct retention_survey survey = survey_of(0);
+    set_fact(&answers[4], REPORT_log_retention_bytes, 2 * MIB);
+    assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
+    survey = survey_of(24 * MIB);
+    set_fact(&answers[4], REPORT_log_retention_bytes, 20 * MIB);
+    assert_false(retention_shrinks(&survey, VOTERS | set_of(4), text));
 }
 
 static void removal_of_the_last_voter_that_keeps_more_forces_a_trim(void **state)
 {
     (void)state;
-    for (uint32_t level = LEVEL_MEMBERS; level <= LEVEL_RETENTION; level++) {
-        struct retention_survey survey = survey_of(level, 0);
-        set_fact(&answers[2], REPORT_log_retention_bytes, 2 * MIB);
-        set_fact(&answers[3], REPORT_log_retention_bytes, 2 * MIB);
-        assert_false(retention_forces_trim(&survey, VOTERS & ~set_of(3), text));
-        assert_true(retention_forces_trim(&survey, VOTERS & ~set_of(1), text));
-    }
-    struct retention_survey survey = survey_of(LEVEL_RETENTION, 0);
+    struct retention_survey survey = survey_of(0);
+    set_fact(&answers[2], REPORT_log_retention_bytes, 2 * MIB);
+    set_fact(&answers[3], REPORT_log_retention_bytes, 2 * MIB);
+    assert_false(retention_forces_trim(&survey, VOTERS & ~set_of(3), text));
+    assert_true(retention_forces_trim(&survey, VOTERS & ~set_of(1), text));
+    survey = survey_of(0);
     set_fact(&answers[1], REPORT_log_retention_bytes, 2 * MIB);
     set_fact(&answers[2], REPORT_log_retention_bytes, 2 * MIB);
     survey.known = set_of(1) | set_of(2); /* Node 3 is down. */
@@ -97,7 +90,7 @@ static void removal_of_the_last_voter_that_keeps_more_forces_a_trim(void **state
 static void departure_of_the_last_voter_without_an_age_forces_a_trim(void **state)
 {
     (void)state;
-    struct retention_survey survey = survey_of(LEVEL_TIME, 0);
+    struct retention_survey survey = survey_of(0);
     set_fact(&answers[1], REPORT_log_age_ns, RETENTION_AGE_NS_MIN);
     assert_false(retention_forces_trim(&survey, 0x6, text));
     set_fact(&answers[2], REPORT_log_age_ns, RETENTION_AGE_NS_MIN);
@@ -109,7 +102,7 @@ static void departure_of_the_last_voter_without_an_age_forces_a_trim(void **stat
 static void retention_shrinks_only_below_what_the_voters_keep(void **state)
 {
     (void)state;
-    struct retention_survey survey = survey_of(LEVEL_RETENTION, 24 * MIB);
+    struct retention_survey survey = survey_of(24 * MIB);
     set_fact(&answers[4], REPORT_log_ring_bytes, 26 * MIB);
     assert_false(retention_shrinks(&survey, VOTERS | set_of(4), text));
     set_fact(&answers[4], REPORT_log_ring_bytes, 20 * MIB);
@@ -119,12 +112,6 @@ static void retention_shrinks_only_below_what_the_voters_keep(void **state)
     assert_true(retention_shrinks(&survey, VOTERS | set_of(4), text));
     set_fact(&answers[3], REPORT_log_ring_bytes, 20 * MIB);
     assert_false(retention_shrinks(&survey, VOTERS | set_of(4), text));
-    for (uint32_t level = LEVEL_RETENTION - 1; level <= LEVEL_RETENTION; level++) {
-        survey = survey_of(level, 24 * MIB);
-        set_fact(&answers[4], REPORT_log_retention_bytes, 20 * MIB);
-        assert_int_equal(retention_shrinks(&survey, VOTERS | set_of(4), text),
-                         level < LEVEL_RETENTION);
-    }
 }
 
 int main(void)
@@ -134,7 +121,7 @@ int main(void)
         cmocka_unit_test(departure_of_the_last_voter_without_an_age_forces_a_trim),
         cmocka_unit_test(difference_is_named_with_what_the_shortest_retention_deletes),
         cmocka_unit_test(small_voter_forces_a_trim_only_with_a_retention_and_records_beyond_it),
-        cmocka_unit_test(short_retention_of_a_new_voter_forces_a_trim_only_below_its_level),
+        cmocka_unit_test(short_retention_of_a_new_voter_forces_no_trim),
         cmocka_unit_test(removal_of_the_last_voter_that_keeps_more_forces_a_trim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
