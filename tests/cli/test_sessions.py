@@ -1,9 +1,10 @@
-"""`thole sessions` and the warnings of `thole check` about session names, against nodes of this
-file, which answer as it tells them to.
+"""`thole sessions`, the warnings of `thole check` about session names, and commands that meet old
+versions and low feature levels. The nodes are of this file, and answer as it tells them to.
 
 They speak docs/reference/wire.md. What real nodes answer is tested in
 tests/cluster/client/test_sessions.py.
 """
+import json
 import socket
 import struct
 import threading
@@ -18,9 +19,11 @@ HEADER = struct.Struct("<IHBBBBHIIIQQQQQQ16x")
 OPEN_REPLY, SESSIONS, SESSIONS_REPLY, END = 39, 46, 47, 48
 STATUS, STATUS_REPLY, STATS, STATS_REPLY = 36, 37, 42, 43
 MEMBERS, MEMBERS_REPLY, POSITION, POSITION_REPLY = 51, 52, 55, 56
+TRIM, TRIM_REPLY = 49, 50
+TRIM_OLD_LEVEL, POSITION_OLD_LEVEL = 4, 6
 BOOTSTRAPPED, COMMITTED = 1, 2  # Flags of a MEMBERS_REPLY.
 OK, BUSY, FULL, NOT_LEADER, FENCED = 0, 1, 2, 3, 7
-FACT = 0  # A kind of item.
+FACT, COUNTER = 0, 1  # Kinds of items.
 LEADS = 2  # A role.
 LEVEL = 6
 STORE_BASE = 100  # Node N has the store id STORE_BASE + N.
@@ -28,6 +31,13 @@ PAGE = 19  # Sessions in one reply.
 SO_TIMESTAMP = 29
 TIMEVAL = struct.Struct("@ll")
 LATE_S = 0.08  # `thole check` waits 100 ms for the names, and does without them after that.
+
+
+def packed_item(name, value):
+    kind = COUNTER if name == b"port.rx_frames" else FACT
+    number, text = (0, value) if isinstance(value, bytes) else (value, b"")
+    return (struct.pack("<QBBB5x", number, kind, len(name), len(text)) + name + text
+            + bytes(-len(name + text) % 8))
 
 
 class Session:
@@ -46,6 +56,7 @@ class Cluster:
     def __init__(self, sessions=(), names_max=10000):
         self.sessions = list(sessions)
         self.names_max = names_max
+        self.level = LEVEL  # Below 3 the leader refuses trims and positions, like one of 0.9.0.
         self.leader = 1
         self.ports = {}  # By node.
         self.changes_after = None  # After this many pages, the next node leads.
@@ -63,19 +74,18 @@ class Cluster:
 
     def members(self):
         voters = sum(1 << node for node in self.ports)
-        return struct.pack("<5QIBBBx", 1, 7, voters, 0, 0, LEVEL, len(self.ports), self.leader,
-                           BOOTSTRAPPED | COMMITTED) + b"".join(
+        return struct.pack("<5QIBBBx", 1, 7, voters, 0, 0, self.level, len(self.ports),
+                           self.leader, BOOTSTRAPPED | COMMITTED) + b"".join(
             struct.pack("<QIHBB16x", STORE_BASE + node, socket.INADDR_LOOPBACK, port, node, 1)
             for node, port in self.ports.items())
 
     def stats(self, first):
         if first >= self.lost_from:
             return None
-        items = {b"level": LEVEL, b"level.known": LEVEL, **self.facts}
+        items = {b"level": self.level, b"level.known": LEVEL, **self.facts}
         page = list(items.items())[first:first + 3]
         return struct.pack("<HHHxx", len(items), first, len(page)) + b"".join(
-            struct.pack("<QBBB5x", value, FACT, len(name), 0) + name + bytes(-len(name) % 8)
-            for name, value in page)
+            packed_item(name, value) for name, value in page)
 
     def page(self, node, after):
         if node != self.leader:
@@ -87,7 +97,7 @@ class Cluster:
             self.changes_after -= 1
             if self.changes_after == 0:
                 self.leader = self.leader % 2 + 1
-        return struct.pack("<IIIBBH", len(self.sessions), self.names_max, LEVEL, node, 1,
+        return struct.pack("<IIIBBH", len(self.sessions), self.names_max, self.level, node, 1,
                            len(listed)) + b"".join(session.packed() for session in listed)
 
     def end(self, node, number):
@@ -123,7 +133,10 @@ class Node(threading.Thread):
         if kind == MEMBERS:
             return MEMBERS_REPLY, self.cluster.members()
         if kind == POSITION:  # There are no readers.
-            return POSITION_REPLY, struct.pack("<BB6x3Q", OK, self.cluster.leader, 0, 0, 6)
+            outcome = POSITION_OLD_LEVEL if self.cluster.level < 3 else OK
+            return POSITION_REPLY, struct.pack("<BB6x3Q", outcome, self.cluster.leader, 0, 0, 6)
+        if kind == TRIM and self.cluster.level < 3:
+            return TRIM_REPLY, struct.pack("<B7x2Q", TRIM_OLD_LEVEL, 0, 6)
         if kind == STATS:
             return STATS_REPLY, self.cluster.stats(struct.unpack_from("<H", fixed)[0])
         if kind == SESSIONS:
@@ -169,7 +182,7 @@ class Commands(CommandCase):
         for node in nodes:
             node.start()
         try:
-            return thole(command, "-c", path, *arguments)
+            return thole(*command.split(), "-c", path, *arguments)
         finally:
             for node in nodes:
                 node.close()
@@ -298,6 +311,36 @@ class Check(Commands):
         done = self.run_with(cluster, command="check")
         self.assert_exit(done, 1)
         self.assertIn("nodes 1, 2 were not checked", done.stdout)
+
+
+@harness.part("ci")
+class Versions(Commands):
+    def cluster(self, version, level=LEVEL, known=LEVEL):
+        cluster = Cluster([Session(1, b"orders")])
+        cluster.level = level
+        # As on a real node, the version follows a counter, so it is no part of the facts.
+        cluster.facts = {b"level.known": known, b"port.rx_frames": 1, b"program.version": version}
+        return cluster
+
+    def test_check_and_status_name_nodes_before_0_9_0(self):
+        for cluster, word in (self.cluster(b"0.8.0"), "0.9.0"), (self.cluster(b"", 5, 5), "0.4.0"):
+            done = self.run_with(cluster, command="check")
+            self.assert_exit(done, 1)
+            self.assertIn(word, done.stdout)
+            found = json.loads(self.run_with(cluster, "--json", command="status").stdout)
+            self.assertEqual([one["name"] for one in found["findings"]], ["version_too_old"])
+
+    def test_a_low_level_is_healthy_only_under_a_leader_of_0_9_0(self):
+        for version, names in (b"0.9.0", []), (b"0.10.0", ["leader_not_ready"]):
+            done = self.run_with(self.cluster(version, level=1), "--json", command="status")
+            self.assertEqual([one["name"] for one in json.loads(done.stdout)["findings"]], names)
+
+    def test_a_change_that_the_level_of_a_leader_of_0_9_0_lacks_fails(self):
+        cluster = self.cluster(b"0.9.0", level=1)
+        for command in ("sessions --end orders", "position reader 1", "trim --before 1",
+                        "member remove 2"):
+            self.assert_exit(self.run_with(cluster, command=command), 1, "thole upgrade")
+        self.assertEqual(cluster.asked, [])
 
 
 if __name__ == "__main__":
