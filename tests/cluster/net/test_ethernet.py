@@ -370,7 +370,7 @@ class Manners(EthernetCase):
         made = self.rigged(["n1", "home"])
         made[1].start("--net", "af_xdp:eth0")
         port = self.port_of(made, "af_xdp:eth0")
-        self.assertIn("macvlan", port["against"][0]["mend"])
+        self.assertIn("macvlan", port["against"][0]["fix"])
         self.assertEqual(self.shown(made)["xdp"]["process"], made[1].process.pid)
         self.assertEqual(self.shown(made)["xdp"]["program"], "ours")
         self.assertEqual(self.shown(made, prefix=NOBODY)["xdp"]["program"], "unknown")
@@ -401,10 +401,10 @@ class Manners(EthernetCase):
         return [port for port in self.shown(made, prefix)["ports"] if port["spec"] == spec][0]
 
     def errors(self, made, spec, prefix=()):
-        """The rows of doctor that are errors: condition and mend."""
+        """The rows of doctor that are errors: condition and fix."""
         found = self.json_of(made, "doctor", "-c", made.path, "--node", "1", "--net", spec,
                              prefix=prefix, codes=(0, 1))
-        return {row["condition"]: row["mend"] for row in found["rows"]
+        return {row["condition"]: row["fix"] for row in found["rows"]
                 if row["severity"] == "error"}
 
     def told(self, made, spec, condition, prefix=(), knows_address=True):
@@ -412,15 +412,15 @@ class Manners(EthernetCase):
         before = self.link("n1")
         errors = self.errors(made, spec, prefix)
         self.assertIn(condition, errors)
-        mend = errors[condition]
-        self.assertNotEqual(mend, "")
+        fix = errors[condition]
+        self.assertNotEqual(fix, "")
         if condition == "driver of the port":  # There it is DPDK's own refusal.
             self.start_refused(made, spec, prefix=prefix)
         else:
-            self.start_refused(made, spec, f"`{mend}`", prefix=prefix)
+            self.start_refused(made, spec, f"`{fix}`", prefix=prefix)
         if knows_address:
             against = self.port_of(made, spec, prefix)["against"]
-            self.assertIn(mend, [one["mend"] for one in against])
+            self.assertIn(fix, [one["fix"] for one in against])
         self.assertEqual(self.link("n1"), before)
 
     def test_missing_rights_are_named(self):
