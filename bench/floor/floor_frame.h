@@ -42,8 +42,7 @@ struct floor_frame {
     uint32_t magic; /* Set by floor_link_send(), as is `last`. */
     uint8_t kind;   /* enum floor_frame_kind */
     uint8_t last;   /* True in the last fragment. */
-    /* Of the write for this frame. A request has FLOOR_IN_RUNS or FLOOR_SINGLY, neither of which
-     * makes a server of 0.3.0 write more than the records need. */
+    /* Of the write for this frame. A request has FLOOR_IN_RUNS or FLOOR_SINGLY. */
     uint16_t pages;
     uint64_t id; /* Of the first record, of a round, or of a question. */
     union {

@@ -374,8 +374,7 @@ static json_t *node_json(const struct result_node *node)
     json_object_set_new(object, "settings",
                         node->has_answered ? result_node_settings_json(&node->settings)
                                            : json_null());
-    json_object_set_new(object, "settings_reported",
-                        or_null(node->has_answered, json_boolean(node->settings.are_reported)));
+    json_object_set_new(object, "settings_reported", or_null(node->has_answered, json_true()));
     json_object_set_new(object, "cpus", output_number_if(node->cpu_count > 0, node->cpu_count));
     json_object_set_new(object, "mtu", output_number_if(node->mtu > 0, node->mtu));
     for (uint32_t i = 0; i < NODE_COUNT_COUNT; i++) {

@@ -33,36 +33,23 @@ const struct node_item_name node_count_names[NODE_COUNT_COUNT] = {
     [NODE_PAUSE_NS] = {"pause_ns", REPORT_loop_pause_ns},
 };
 
-struct result_node_settings result_node_settings_of(const struct report *report,
-                                                    const struct config *file)
+struct result_node_settings result_node_settings_of(const struct report *report)
 {
-    struct result_node_settings settings = {
-        .are_reported = report_state(report, REPORT_setting_heartbeat_ns) == REPORT_PRESENT,
+    return (struct result_node_settings){
         .has_lifeline = report_number(report, REPORT_lifeline) != LIFELINE_OFF,
-        .ring_bytes = report_number_or(report, REPORT_log_ring_bytes, 0),
-        .segment_bytes = report_number_or(report, REPORT_log_segment_bytes, file->segment_bytes),
-        .numbers = file->settings,
+        .ring_bytes = report_number(report, REPORT_log_ring_bytes),
+        .segment_bytes = report_number(report, REPORT_log_segment_bytes),
+        .numbers.retention_bytes = report_number(report, REPORT_log_retention_bytes),
+        .numbers.retention_age_ns = report_number(report, REPORT_log_age_ns),
+        .numbers.small_entries_per_s = report_number(report, REPORT_setting_small_entries),
+        .numbers.election_min_ns = report_number(report, REPORT_setting_election_min_ns),
+        .numbers.election_max_ns = report_number(report, REPORT_setting_election_max_ns),
+        .numbers.heartbeat_ns = report_number(report, REPORT_setting_heartbeat_ns),
+        .numbers.disk_stall_ns = report_number(report, REPORT_setting_disk_stall_ns),
+        .numbers.catchup_bytes_per_s = report_number(report, REPORT_setting_catchup_bytes),
+        .numbers.scrub_bytes_per_s = report_number(report, REPORT_setting_scrub_bytes),
+        .numbers.scrub_every_ns = report_number(report, REPORT_setting_scrub_every_ns),
     };
-    struct config_settings *numbers = &settings.numbers;
-    const struct {
-        enum report_item item;
-        uint64_t *number;
-    } items[] = {
-        {REPORT_log_retention_bytes, &numbers->retention_bytes},
-        {REPORT_setting_small_entries, &numbers->small_entries_per_s},
-        {REPORT_setting_election_min_ns, &numbers->election_min_ns},
-        {REPORT_setting_election_max_ns, &numbers->election_max_ns},
-        {REPORT_setting_heartbeat_ns, &numbers->heartbeat_ns},
-        {REPORT_setting_disk_stall_ns, &numbers->disk_stall_ns},
-        {REPORT_setting_catchup_bytes, &numbers->catchup_bytes_per_s},
-        {REPORT_setting_scrub_bytes, &numbers->scrub_bytes_per_s},
-        {REPORT_setting_scrub_every_ns, &numbers->scrub_every_ns},
-    };
-    for (size_t i = 0; i < sizeof items / sizeof items[0]; i++) {
-        *items[i].number = report_number_or(report, items[i].item, *items[i].number);
-    }
-    numbers->retention_age_ns = report_number_or(report, REPORT_log_age_ns, 0);
-    return settings;
 }
 
 json_t *result_node_settings_json(const struct result_node_settings *settings)

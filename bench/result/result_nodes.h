@@ -46,7 +46,6 @@ extern const struct node_item_name node_fact_names[NODE_FACT_COUNT];
 extern const struct node_item_name node_count_names[NODE_COUNT_COUNT];
 
 struct result_node_settings {
-    bool are_reported; /* Otherwise the client's file stands in for those that the node lacks. */
     bool has_lifeline;
     uint64_t ring_bytes;
     uint64_t segment_bytes;
@@ -74,10 +73,8 @@ struct result_nodes {
     struct result_node list[VOTERS_MAX];
 };
 
-/* Read a node's settings from its complete report. `file` is the client's configuration. */
-struct config;
-struct result_node_settings result_node_settings_of(const struct report *report,
-                                                    const struct config *file);
+/* Read a node's settings from its complete report. */
+struct result_node_settings result_node_settings_of(const struct report *report);
 
 /* Return them as they are written in a file, by key. The caller owns the object. */
 json_t *result_node_settings_json(const struct result_node_settings *settings);

@@ -58,9 +58,9 @@ static void read_counters(struct cost_cluster *cost, struct cost_sample_of_nodes
     sample->query_bytes = port->counters.tx_bytes - sent_bytes;
 }
 
-/* Read the stages of the nodes that offer them in `offers`. Older nodes would drop the request. */
+/* Read the stages of the nodes that have sent their report in `reports`. */
 static void read_stages(struct cost_cluster *cost,
-                        const struct report offers[NODES_MAX],
+                        const struct report reports[NODES_MAX],
                         struct cost_sample_of_nodes *sample)
 {
     const struct config *cluster = cost->cluster;
@@ -68,9 +68,7 @@ static void read_stages(struct cost_cluster *cost,
     struct stats_histogram *answers = cost->buckets;
     sample->has_stages = 0;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        bool has_stages =
-            report_number_or(&offers[i], REPORT_histograms, 0) >= REPLICA_HISTOGRAM_DISK_WRITE;
-        sample->has_stages |= has_stages ? set_of(cluster->nodes[i].id) : 0;
+        sample->has_stages |= reports[i].is_complete ? set_of(cluster->nodes[i].id) : 0;
     }
     for (uint32_t stage = 0; stage < COST_HISTOGRAMS; stage++) {
         uint8_t number = stage < STAGE_COUNT ? (uint8_t)(REPLICA_HISTOGRAM_FIRST_STAGE + stage)
@@ -83,7 +81,7 @@ static void read_stages(struct cost_cluster *cost,
         }
         (void)cluster_await(view);
         for (uint32_t i = 0; i < cluster->node_count; i++) {
-            if (!answers[i].is_complete || answers[i].incarnation != offers[i].incarnation) {
+            if (!answers[i].is_complete || answers[i].incarnation != reports[i].incarnation) {
                 sample->has_stages &= ~view_node(view, i);
             }
             sample->stages[i][stage] = answers[i].latency;
@@ -219,7 +217,7 @@ static struct result_node describe_node(const struct cost_cluster *cost, uint32_
             growth(&cost->before.stats[place], &cost->after.stats[place], node_count_names[i].item);
     }
     if (first->is_complete) {
-        node.settings = result_node_settings_of(first, cost->cluster);
+        node.settings = result_node_settings_of(first);
     }
     if (!first->is_complete) {
         node.absence = "did not answer";
@@ -239,11 +237,6 @@ static void say_what_lacks(const struct cost_cluster *cost, uint32_t place, stru
     char offset[UNITS_TEXT_BYTES];
     if (!set_has(cost->running, node->id)) {
         result_lacks(result, "machine and costs of node %u: it did not answer", node->id);
-    } else if (node->facts[NODE_VERSION][0] == '\0') {
-        result_lacks(result,
-                     "machine, CPU time, disk writes, pauses and stages of node %u: its version is "
-                     "too old to report them",
-                     node->id);
     } else if (node->absence != NULL) {
         result_lacks(result, "costs of node %u: it stopped or restarted during the run", node->id);
     }

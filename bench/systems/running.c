@@ -235,11 +235,7 @@ static void call_roll(struct run *run, bool measured)
 static uint32_t write_pages(struct run *run)
 {
     struct running *own = run->state;
-    uint32_t pages = cost_cluster_write_pages(&own->cost, own->leader);
-    if (pages == 0 && run->verifier != NULL) { /* An older node does not count its writes. */
-        pages = verifier_write_pages(run->verifier);
-    }
-    return pages;
+    return cost_cluster_write_pages(&own->cost, own->leader);
 }
 
 /* ---- Opening. The other threads start before this one is pinned, to keep off its CPU. ---- */

@@ -255,11 +255,6 @@ void verifier_read_all(struct verifier *verifier)
     give_order(verifier, ORDER_READ_ALL);
 }
 
-uint32_t verifier_write_pages(const struct verifier *verifier)
-{
-    return verify_mean_pages(&verifier->logs.verify);
-}
-
 struct cost_count verifier_cpu_ns(const struct verifier *verifier)
 {
     return cost_thread_ns(verifier->thread);

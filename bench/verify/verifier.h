@@ -31,11 +31,7 @@ void verifier_follow(struct verifier *verifier, const struct load *load);
 /* The load has ended. Returns when the verifier has read all of it. The nodes must be running. */
 void verifier_read_all(struct verifier *verifier);
 
-/* The rest is for the time between loads. Return the pages of a mean entry, or 1 if no file is
- * read. */
-uint32_t verifier_write_pages(const struct verifier *verifier);
-
-/* Return the CPU time of the thread so far. */
+/* The rest is for the time between loads. Return the CPU time of the thread so far. */
 struct cost_count verifier_cpu_ns(const struct verifier *verifier);
 
 const struct mem *verifier_memory(const struct verifier *verifier);

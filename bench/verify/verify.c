@@ -258,8 +258,6 @@ static void check_entry(struct verify *verify, uint32_t number, const uint8_t *e
     if (header->kind != ENTRY_CLIENT) {
         return;
     }
-    node->entries++;
-    node->pages += header->pages;
     /* The scan may have begun within a batch of another writer. */
     uint32_t unread_count = record_scan_enter(node->records, entry) ? 0 : portion_of(entry)->count;
     for (uint32_t i = 0; i < unread_count; i++) {
@@ -389,19 +387,6 @@ uint64_t verify_end_offset(const struct verify *verify)
     }
     const struct verify_run *last = &verify->runs[(verify->next_run - 1) & (verify->runs_max - 1)];
     return last->first_offset + last->count;
-}
-
-uint32_t verify_mean_pages(const struct verify *verify)
-{
-    uint64_t entries = 0;
-    uint64_t pages = 0;
-    for (uint32_t i = 0; i < verify->config.node_count; i++) {
-        entries += verify->nodes[i].entries;
-        pages += verify->nodes[i].pages;
-    }
-    uint64_t mean = entries > 0 ? (pages + entries / 2) / entries : 1;
-    ASSERT(mean <= ENTRY_PAGES_MAX);
-    return mean < 1 ? 1 : (uint32_t)mean;
 }
 
 struct verify_result verify_finish(struct verify *verify)

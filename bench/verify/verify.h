@@ -79,8 +79,6 @@ struct verify_node {
     uint64_t newest;         /* The highest sequence + 1; 0: none. */
     uint64_t *newest_of_writers; /* The same for each writer. */
     struct verify_result found;  /* In this log; without `acked`, `lost` and `why`. */
-    uint64_t entries;            /* Entries with records, */
-    uint64_t pages;              /* and their pages. */
     char why[VERIFY_WHY_BYTES];  /* The first error; empty: none. */
 };
 
@@ -139,9 +137,6 @@ void verify_record(struct verify *verify,
 
 /* Return the offset after the newest acknowledged records, or 0 if all of them are checked. */
 uint64_t verify_end_offset(const struct verify *verify);
-
-/* Return the mean pages of an entry with records, rounded, at least 1. */
-uint32_t verify_mean_pages(const struct verify *verify);
 
 /* Sum up, once everything is read. Acknowledged records that were not read are lost. */
 struct verify_result verify_finish(struct verify *verify);
