@@ -1,10 +1,12 @@
 """A reader names the record before its first one, and so notices another history of the log."""
 import errno
 import json
+import pathlib
 import warnings
 
 import harness
 from harness import keys
+from harness.archive import backup_bytes
 from harness.cluster import HASTY
 from harness.library import thole
 from harness.one_node import on_a_loop
@@ -73,9 +75,9 @@ class Library(History):
                                  batch[offset:] if offset == named else errno.ESTALE)
 
     def test_records_without_a_time_differ_by_their_bytes(self):
-        """A cluster that is restored from an empty backup has feature level 1."""
-        made = self.restore(renamed(self.cluster(1, raft=HASTY)), self.back_up(self.one_node()))
-        made.append([b"a", b"b", b"c"])
+        path = pathlib.Path(self.path("untimed.bak"))
+        path.write_bytes(backup_bytes(0, [(0, b"a"), (0, b"b"), (0, b"c")], version=1))
+        made = self.restore(renamed(self.cluster(1, raft=HASTY)), path)
         log = self.client(made)
         self.assertEqual({record.time_ns for record in log.read()}, {None})
         first = self.fingerprints(log)[0]

@@ -9,6 +9,7 @@ import subprocess
 import time
 
 import harness
+from harness.archive import backup_bytes
 from harness.cluster import HASTY
 from harness.library import thole
 from harness.records import Records, Stream, renamed, run
@@ -148,40 +149,40 @@ class Outages(Timed):
 
 
 class Backups(Timed):
+    def restore(self, path, new_id):
+        made = renamed(self.cluster(1, raft=HASTY), new=new_id)
+        self.assert_ran(run("restore", "-c", made.path, path), 0)
+        made.start()
+        made.wait_healthy()
+        return made
+
     def copy(self, made, new_id):
-        """The format of its backup, the level of a cluster restored from that, and this one."""
+        """A cluster that is restored from its backup."""
         online, offline = (pathlib.Path(made.folder, name) for name in ["online", "offline"])
         self.assert_ran(run("backup", "-c", made.path, "--without-state", "-o", str(online)), 0)
         made[1].stop()
         self.assert_ran(run("log", "backup", made[1].data, "--without-state", "-o", offline), 0)
         self.assertEqual(online.read_bytes(), offline.read_bytes())
-        new = renamed(self.cluster(1, raft=HASTY, storage="retention_age = 1w\n"), new=new_id)
-        self.assert_ran(run("restore", "-c", new.path, str(online)), 0)
-        new.start()
-        return online.read_bytes()[8], new.wait_healthy()["level"], new
+        return self.restore(online, new_id)
 
-    def test_only_a_backup_with_times_has_a_later_format_and_keeps_its_level(self):
-        empty, _ = self.healthy(count=1, raft=HASTY)
-        version, level, made = self.copy(empty, "b1")
-        self.assertEqual((version, level), (1, 1))
-        self.assertTrue(self.warns(made, b"retention_age"))
-        made.append(b"old\nold\n")
+    def test_records_without_a_time_count_as_the_oldest_also_after_a_backup(self):
+        untimed = pathlib.Path(self.path("untimed.bak"))
+        untimed.write_bytes(backup_bytes(0, [(0, b"old"), (0, b"old")], version=1))
+        made = self.restore(untimed, "b1")
         self.assertEqual(made.read("--since", "@0", offsets=True), [])
         self.assert_ran(run("read", "-c", made.path, "--since", "1h"), 0, "offset 2 have no time")
-        self.assert_ran(run("upgrade", "--yes", "-c", made.path), 0)
         for _ in range(2):
             made.append(b"new\n")
         times = self.times(made)
         self.assertEqual([one is None for one in times], [True, True, False, False])
-        version, level, made = self.copy(made, "b2")
-        self.assertEqual((version, level, self.times(made)), (4, 6, times))
+        made = self.copy(made, "b2")
+        self.assertEqual(self.times(made), times)
         self.assertEqual(made.read("--since", "1h", offsets=True), [(2, b"new"), (3, b"new")])
         self.assertEqual(made.read("--until", "1h", offsets=True), [(0, b"old"), (1, b"old")])
         self.assert_ran(run("read", "-c", made.path, "--until", "1h"), 0, "offset 2 have no time")
         self.assertNotIn(b"no time", run("read", "-c", made.path, "--since", "2100-01-01").stderr)
         with thole.Client(made.path) as log, self.assertWarns(thole.Unnoticed):
             self.assertEqual(log.offset_at("1h"), 2)
-        self.assertFalse(self.warns(made, b"retention_age"))
 
     @harness.part("commands")
     def test_a_cluster_that_begins_without_a_node_has_times(self):
