@@ -163,8 +163,9 @@ def tell(made, sessions):
     each session's lines, which are given again."""
     def ask(*arguments):
         return objects(made.folder, *arguments, "-c", "cluster.ini")
+    repeat = ["--first", "1", "--accept-differences"]  # The first lines are trimmed.
     told = {"sessions": {
-        name: {"lines": lines, "offsets": made.append(lines, "--session", name, "--first", "1")}
+        name: {"lines": lines, "offsets": made.append(lines, "--session", name, *repeat)}
         for name, lines in sessions.items()}}
     for words in ("backup --without-state --output records.bak", "read", *released.QUERIES):
         told[words.split(" --")[0]] = ask(*words.split())

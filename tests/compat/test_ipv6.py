@@ -48,7 +48,7 @@ class Released(ipv6.Case):
         self.assertEqual(made.append([b"old"], "--timeout", WAIT, path=path, program=self.old), [3])
         self.assertEqual(made.read("--linearizable", path=path, program=self.old), [b"old"] * 4)
         done = thole("member", "add", "-c", path, "4=127.0.0.1:1", program=self.old)
-        self.assertNotIn(done.returncode, [0, 2], done.stderr)
+        self.assert_exit(done, 2, "same family")
         self.assertEqual(list(made.member_addresses()), [1, 2, 3])
 
     def translate(self, node):

@@ -2,7 +2,6 @@
 import json
 import os
 import pathlib
-import re
 
 import harness
 import released
@@ -127,24 +126,28 @@ class Groups(Mixed, cluster.Light):
         self.assertEqual([made.read("--group", group, program=self.old) for group in "01"],
                          [[], [b"line"]])
 
-    def test_both_versions_restore_nodes_with_host_names_under_one_restore_id(self):
-        for groups in 1, 2:
-            made, _ = self.healthy(count=1, groups=groups)
-            made.append([b"line"], "--group", groups - 1)
-            backup = os.path.join(made.folder, "backup")
-            self.assert_exit(thole("backup", "-c", made.path, "-o", backup, program=self.old), 0)
-            new = renamed(self.cluster(groups=groups))
-            config = pathlib.Path(new.path)
-            config.write_text(config.read_text("ascii").replace("127.0.0.1", "localhost"), "ascii")
-            new.write_group_files(new.path)
-            more = []
-            for node, program in enumerate([self.old, harness.THOLE, self.old], 1):
-                done = thole("restore", "-c", new.path, backup, "--node", str(node), "--json",
-                             *more, program=program)
-                self.assert_exit(done, 0)
-                more = ["--restore-id", re.search(r'"restore_id": *"(.*?)"', done.stdout)[1]]
-            new.start()
-            new.wait_healthy()
+
+class Restores(Mixed, cluster.Light):
+    release = released.V0_9_0
+
+    def restore(self, backup, code):
+        """Version 0.9.0 restores node 1, and today's program continues with that restore id."""
+        made = renamed(self.cluster(2))
+        command = ["restore", "-c", made.path, backup, "--json"]
+        done = thole(*command, "--node", "1", program=self.old)
+        self.assert_exit(done, 0)
+        restore_id = self.object_of(done)["restore_id"]
+        self.assert_exit(thole(*command, "--node", "2", "--restore-id", restore_id), code)
+        return made
+
+    def test_both_versions_restore_a_backup_with_a_state_under_one_id(self):
+        folder = self.release.extract(self.addCleanup, "recovered/", "recovered.bak")
+        made = self.restore(os.path.join(folder, "recovered.bak"), 0)
+        made.start()
+        made.wait_healthy()
+
+    def test_the_id_is_refused_where_the_versions_would_write_other_entries(self):
+        self.restore(os.path.join(self.release.unpack(self.addCleanup), "records.bak"), 2)
 
 
 @released.each_program

@@ -17,6 +17,7 @@ import released
 from harness import HERE, cluster, faults, history, keys, load
 from harness.disks.logfile import LogFile, dump
 from harness.metrics import Samples
+from stored import payload
 
 thole = harness.thole
 LIBRARY_CLIENT = os.path.join(released.HERE, "library_client.py")
@@ -96,8 +97,9 @@ class Versions(faults.FaultCase):
         """Both versions find the cluster healthy, and name the same leader."""
         def look():
             return {self.ask(program) for program in (self.old, self.new)}
-        self.made.wait(lambda: len(look()) == 1 and None not in look(),
-                       "both versions find the cluster healthy")
+        harness.wait_for(lambda: len(look()) == 1 and None not in look(),
+                         "both versions find the cluster healthy",
+                         lambda: f"they say {look()}\n{self.made.describe()}")
 
     def ask(self, program):
         """Who leads a healthy cluster; None: it is not."""
@@ -153,16 +155,16 @@ class FirstLevel(Versions):
     release = released.V0_9_0
 
     def test_a_cluster_at_level_1_is_upgraded_and_taken_back_one_node_at_a_time(self):
-        stored = self.release.extract(self.addCleanup, "evicted/")
+        stored = self.release.unpack(self.addCleanup, level=1)
         made = self.made = self.cluster(raft=cluster.HASTY, groups=1, **RING,
-                                        segment=released.EVICTED_STORAGE["segment"])
+                                        segment=released.STORAGE["segment"])
         for node in made.nodes:
             node.program = self.old
             shutil.copytree(os.path.join(stored, f"n{node.number}"), node.data)
             self.assert_exit(thole("log", "resize", "-c", made.path, "--node", str(node.number),
                                    program=self.old), 0)
         for record in released.read_told(stored)["read"]:
-            append = history.Append("stored", record["offset"], record["data"].encode(), load.now())
+            append = history.Append("stored", record["offset"], payload(record), load.now())
             append.acknowledge(record["offset"], load.now())
             self.besides.appends.append(append)
         self.start_under_load(made)
