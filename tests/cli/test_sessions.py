@@ -323,7 +323,8 @@ class Versions(Commands):
         return cluster
 
     def test_check_and_status_name_nodes_before_0_9_0(self):
-        for cluster, word in (self.cluster(b"0.8.0"), "0.9.0"), (self.cluster(b"", 5, 5), "0.4.0"):
+        for version, level, word in (b"0.8.0", 6, "0.9.0"), (b"0.4.0", 5, "0.4.0"):
+            cluster = self.cluster(version, level, known=level)
             done = self.run_with(cluster, command="check")
             self.assert_exit(done, 1)
             self.assertIn(word, done.stdout)

@@ -95,7 +95,8 @@ const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES]);
 /* Why a node with this enum fitness must not lead, and what helps. */
 const char *health_explain_fitness(uint64_t fitness);
 
-/* Whether this leader refuses records until it has raised the feature level by itself. */
+/* Whether this leader refuses records until it has raised the feature level by itself. False if
+ * its version is not known. */
 bool health_raises_level(const struct node_answer *leader);
 
 /* Set what the leader's answer has about readers and archivers. */

@@ -43,10 +43,8 @@ void health_note_versions(struct health *health, const struct health_nodes *node
 bool health_raises_level(const struct node_answer *leader)
 {
     uint32_t level = answer_level(leader, REPORT_level);
-    bool serves_low_levels =
-        lacks_served_level(leader) ||
-        (leader->version[0] != '\0' && strverscmp(leader->version, OLDEST_VERSION) <= 0);
-    return leader->status.bootstrapped && level != 0 && level < LEVEL_SERVED && !serves_low_levels;
+    return leader->status.bootstrapped && level != 0 && level < LEVEL_SERVED &&
+           strverscmp(leader->version, OLDEST_VERSION) > 0;
 }
 
 void health_note_level(struct health *health, const struct health_nodes *nodes)

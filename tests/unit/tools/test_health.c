@@ -477,6 +477,9 @@ static void low_level_makes_a_cluster_unavailable_unless_0_9_0_leads(void **)
         set_fact(&w.answers[1], REPORT_level, level);
         judge(&w);
         assert_true(w.health.healthy);
+        strcpy(w.answers[1].version, ""); /* The command has not asked for it. */
+        judge(&w);
+        assert_true(w.health.available);
         strcpy(w.answers[1].version, "0.10.0");
         judge(&w);
         assert_int_equal(w.health.available, level == LEVEL_SERVED);
