@@ -1,7 +1,6 @@
 /* answers.h: begins the ask for each kind of request, and stores its answer.
  *
- * An answer is valid when its ask is ASK_ANSWERED. A version that does not know a kind of request
- * never answers: 0.1.0 knows only STATUS, STATS and TRANSFER.
+ * An answer is valid when its ask is ASK_ANSWERED.
  */
 #ifndef ENGINE_CLIENT_PROTOCOL_ANSWERS_H
 #define ENGINE_CLIENT_PROTOCOL_ANSWERS_H

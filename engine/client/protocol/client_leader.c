@@ -80,7 +80,6 @@ bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint6
 void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_ns)
 {
     if (node == client_leader(client)) {
-        client_recheck_version(client, node);
         client_choose_next_leader(client, now_ns);
     }
 }

@@ -1,6 +1,7 @@
 /* unavailable.c: see unavailable.h. */
 #include "engine/client/protocol/unavailable.h"
 
+#include "engine/base/level.h"
 #include "engine/base/min_max.h"
 #include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
@@ -137,6 +138,18 @@ static uint8_t find_bypasser(const struct config *config, const struct unavailab
     return node != 0 && set_has(silent, node) ? node : 0;
 }
 
+/* The leader, if the request has waited for it at a feature level that is not served; else 0. */
+static uint8_t find_low_leader(const struct unavailable *unavailable)
+{
+    if (!unavailable->any_reply || unavailable->is_committing || unavailable->node != 0) {
+        return 0;
+    }
+    const struct log_identity *log = unavailable->log;
+    const uint8_t leader = find_named_leader(log);
+    bool leads = leader != 0 && set_has(log_identity_naming(log, leader), leader);
+    return leads && log->claims[leader].level < LEVEL_SERVED ? leader : 0;
+}
+
 static void explain_silence(const struct unavailable *unavailable,
                             const char *addresses,
                             const char *file,
@@ -154,7 +167,7 @@ static void explain_silence(const struct unavailable *unavailable,
     } else {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "no answer from %s for %s: nothing runs there, or not with this [cluster] "
-                  "id%s%s; or a firewall drops UDP. "
+                  "id%s%s, or in a version before 0.9.0; or a firewall drops UDP. "
                   "Start a stopped node with `thole start -c %s --node N`",
                   addresses, waited, unavailable->has_key ? ", or without keys" : "",
                   unavailable->is_by_key ? ", or with fewer groups" : "", name_quoted(file).text);
@@ -234,20 +247,27 @@ void unavailable_explain(const struct config *config,
                   "nodes answer, but they have not confirmed the number of groups within %s, so "
                   "the request was not sent. See `thole check -c %s`",
                   waited, name_quoted(file).text);
-    } else if (unavailable->is_open_busy) {
-        fault_set(fault, FAULT_UNAVAILABLE,
-                  "the leader has opened no session within %s: it is overloaded, or all of its "
-                  "sessions without a name were used in the last %llu s. Wait longer, or name the "
-                  "session. Feature level 4 (`thole upgrade -c %s`) and logs of 32 MiB have "
-                  "room for %u of them instead of %u",
-                  waited, SESSION_IDLE_NS / 1000000000, name_quoted(file).text,
-                  SESSIONS_UNNAMED_MAX, SESSIONS_UNNAMED_MIN);
     } else if (unavailable->busy_node != 0) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u has not sent the record at offset %llu for %s: the record is damaged on "
                   "its disk, or the node is overloaded. See `thole check -c %s`",
                   unavailable->busy_node, (unsigned long long)unavailable->busy_offset, waited,
                   name_quoted(file).text);
+    } else if (find_low_leader(unavailable) != 0) {
+        const uint8_t leader = find_low_leader(unavailable);
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u leads at feature level %u, and has not completed the request within %s. "
+                  "This client needs level %u, and nodes of version 0.9.0 or later. Install this "
+                  "version on all nodes: it raises the level by itself, unless the log is full. "
+                  "See `thole check -c %s`",
+                  leader, unavailable->log->claims[leader].level, waited, LEVEL_SERVED,
+                  name_quoted(file).text);
+    } else if (unavailable->is_open_busy) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the leader has opened no session within %s: it is overloaded, or all of its "
+                  "sessions without a name were used in the last %llu s. Wait longer, or name the "
+                  "session. Logs of 32 MiB have room for %u of them instead of %u",
+                  waited, SESSION_IDLE_NS / 1000000000, SESSIONS_UNNAMED_MAX, SESSIONS_UNNAMED_MIN);
     } else {
         explain_replies(config, path, unavailable, addresses, fault);
     }

@@ -3,9 +3,8 @@
  * A fetch has two steps. First it finds where the log starts and ends: `view`. Then fetch_range()
  * chooses the records. They come from the leader or from a chosen node, and the fetch repeats a
  * read until it is answered. Committed records are the same on every node, so a restart or a change
- * of leader causes neither gaps nor repeats. They arrive as a stream (read_stream.h), or
- * from an older node as one frame for each READ. A record may arrive in parts. In place of the
- * leader a follower may provide old records (read_source.h).
+ * of leader causes neither gaps nor repeats. They arrive as a stream (read_stream.h), and a record
+ * may arrive in parts. In place of the leader a follower may provide old records (read_source.h).
  *
  * A linearizable fetch gets the end of the log by a linearizable read, which only the leader
  * answers. Any node can then provide the records; a chosen node may have to receive them first.
@@ -34,7 +33,7 @@ struct fetch_record {
     uint64_t term;    /* Of its entry. */
     uint64_t session; /* The session in which it was appended; 0: none. */
     uint64_t sequence;
-    uint64_t time_ns;       /* 0: it has none, or the client does not negotiate. */
+    uint64_t time_ns;       /* 0: it has none. */
     const uint8_t *payload; /* NULL: the record needs config.large_payload. */
     uint32_t bytes;
     bool continues; /* The next record is in the same batch. */
@@ -109,7 +108,7 @@ struct fetch {
     struct read_source source;
     struct read_stream stream;
     bool stream_has_failed; /* It is closed when the frames before the failure are delivered. */
-    bool keeps_node; /* The cause was a new proof or version, which is no fault of the node. */
+    bool keeps_node;        /* The cause was a new proof, which is no fault of the node. */
 };
 
 uint64_t fetch_memory_bytes(void);

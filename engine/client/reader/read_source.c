@@ -89,7 +89,7 @@ void read_source_leave(struct read_source *source,
         source->avoided |= set_of(source->node);
         source->avoided_until_ns = now_ns + SOURCE_AVOID_NS;
         source->rates.measured &= ~set_of(source->node);
-        client_doubt_node(client, source->node, now_ns);
+        client_doubt_node(client, source->node);
     }
     source->node = 0;
     source->rates.is_sample = false;

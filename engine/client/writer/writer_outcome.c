@@ -28,6 +28,7 @@ static void settle_unanswered(struct writer_span *span, enum wire_status status,
         span->status = (uint8_t)status;
         break;
     case SPAN_FULL:
+        span->result = WRITER_REJECTED;
         span->status = WIRE_FULL;
         break;
     case SPAN_SENT: {
@@ -41,21 +42,6 @@ static void settle_unanswered(struct writer_span *span, enum wire_status status,
     }
     span->value = status == WIRE_FENCED ? 0 : detail;
     span->state = SPAN_SETTLED;
-}
-
-/* If the writer has withheld the newest request from the start, its records count as never sent. */
-static void withdraw_unsent(struct writer *writer)
-{
-    if (writer->request_head == writer->request_tail) {
-        return;
-    }
-    const struct writer_request *request = writer_request_at(writer, writer->request_tail - 1);
-    for (uint32_t i = 0; request->sends == 0 && i < request->pending;) {
-        struct writer_span *span = writer_span_at(writer, request->first_number + i);
-        span->state = SPAN_WAITING;
-        span->sequence = 0;
-        i += span->count;
-    }
 }
 
 /* No repeated record counts as committed before the caller has passed its whole batch. */
@@ -151,7 +137,6 @@ void writer_stop(struct writer *writer,
     ASSERT(!writer_is_stopped(writer));
     struct writer_queue *queue = &writer->queue;
     writer->uploads.stopped_bytes = oldest_large_bytes(writer);
-    withdraw_unsent(writer);
     writer_queue_close(queue);
     if (writer->held.number != UINT64_MAX) {
         settle_held(writer, state == WRITER_DIFFERS, status, detail);

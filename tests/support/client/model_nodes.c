@@ -161,17 +161,6 @@ static void answer_path(struct model_nodes *nodes, const struct model_request *r
     model_nodes_send(nodes, request->from, &reply);
 }
 
-static void answer_stats(struct model_nodes *nodes, const struct model_request *request)
-{
-    uint8_t items[64];
-    const struct wire_item item = {.name = "level.known", .name_bytes = 11, .value = LEVEL_NEWEST};
-    struct wire_frame reply = model_nodes_reply(nodes, request, WIRE_STATS_REPLY);
-    reply.stats_reply = (struct wire_stats_reply){.total = 1, .count = 1};
-    reply.payload = items;
-    reply.payload_bytes = wire_item_write(&item, items, sizeof items);
-    model_nodes_send(nodes, request->from, &reply);
-}
-
 /* Returns false if the request is for the model. */
 static bool answer(struct model_nodes *nodes, const struct model_request *request)
 {
@@ -184,9 +173,6 @@ static bool answer(struct model_nodes *nodes, const struct model_request *reques
         return true;
     case WIRE_PATH:
         answer_path(nodes, request);
-        return true;
-    case WIRE_STATS:
-        answer_stats(nodes, request);
         return true;
     default:
         return false;
@@ -222,7 +208,6 @@ struct client_config model_nodes_client(const struct model_nodes *nodes, uint64_
         .seed = id,
         .watches_log = true,
         .follows_members = true,
-        .negotiates = true,
     };
     for (uint8_t node = 1; node <= MODEL_NODES; node++) {
         config.nodes[node - 1] = (struct client_node){node, address_of(nodes, node)};

@@ -575,9 +575,6 @@ static void receive_request(struct session_model *model, const struct model_requ
         .admission = frame->header.term,
         .address = received->from,
     };
-    if (!request.head.pipelined) {
-        return; /* The client does not know the leader's version yet. */
-    }
     ASSERT(request.head.pipelined && !request.head.large);
     if (received->node != model->nodes.leader) {
         if (request.head.asks) {

@@ -2,6 +2,7 @@
 #include "engine/client/protocol/client.h"
 
 #include "engine/base/level.h"
+#include "engine/client/protocol/client_internal.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/loop_nic.h"
 
@@ -18,6 +19,7 @@ static uint64_t now_ns;
 static uint64_t tokens[HOSTS + 1];     /* Of the last MEMBERS request to each host. */
 static uint64_t stores[HOSTS + 1];     /* Of the members. */
 static uint64_t replaced_store;        /* If not 0, the next reply comes from this store. */
+static uint64_t incarnation;           /* Of the next replies. */
 static const char *logged;             /* The address that a node's log has for it. */
 static struct wire_members_reply list; /* What nodes report, ... */
 static uint8_t hosts[HOSTS + 1];       /* ... with the host of each node. */
@@ -42,7 +44,7 @@ static raft_set receive_requests(uint8_t host)
         assert_int_equal(wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &counters), 0);
         if (frame.header.kind == WIRE_STATUS && statuses_due > 0) {
             statuses_due--;
-        } else if (frame.header.kind != WIRE_STATS) {
+        } else {
             assert_int_equal(frame.header.kind, WIRE_MEMBERS);
             tokens[host] = frame.header.token;
             asked |= 1ull << frame.header.to;
@@ -52,19 +54,29 @@ static raft_set receive_requests(uint8_t host)
     return asked;
 }
 
+static void send_frame(uint8_t node, uint8_t host, struct wire_frame frame)
+{
+    frame.header.from = node;
+    frame.header.cluster = CLUSTER;
+    frame.header.from_store = replaced_store != 0 ? replaced_store : stores[node];
+    frame.header.from_incarnation = incarnation;
+    frame.header.to_incarnation = CLIENT;
+    replaced_store = 0;
+    uint8_t head[WIRE_HEAD_BYTES_MAX];
+    const struct nic_send send = {.to = nic_of(HOSTS + 1)->self,
+                                  .head = head,
+                                  .head_bytes = wire_encode(&frame, head),
+                                  .body = frame.payload,
+                                  .body_bytes = frame.payload_bytes};
+    assert_int_equal(nic_tx_burst(nic_of(host), &send, 1), 1);
+}
+
 static void send_reply(uint8_t node, uint8_t host)
 {
     struct wire_member members[HOSTS + 1]; /* The address follows them. */
-    struct wire_frame frame = {
-        .header = {.kind = WIRE_MEMBERS_REPLY,
-                   .from = node,
-                   .cluster = CLUSTER,
-                   .from_store = replaced_store != 0 ? replaced_store : stores[node],
-                   .from_incarnation = 1,
-                   .to_incarnation = CLIENT,
-                   .token = tokens[host]},
-        .payload = (const uint8_t *)members,
-        .members_reply = list};
+    struct wire_frame frame = {.header = {.kind = WIRE_MEMBERS_REPLY, .token = tokens[host]},
+                               .payload = (const uint8_t *)members,
+                               .members_reply = list};
     for (uint8_t id = 1; id <= HOSTS; id++) {
         const struct nic_address at = nic_of(hosts[id])->self;
         if ((list.voters >> id & 1) != 0) {
@@ -75,14 +87,7 @@ static void send_reply(uint8_t node, uint8_t host)
     }
     memcpy(&members[frame.members_reply.count], logged, strlen(logged));
     frame.payload_bytes += (uint32_t)strlen(logged);
-    replaced_store = 0;
-    uint8_t head[WIRE_HEAD_BYTES_MAX];
-    const struct nic_send send = {.to = nic_of(HOSTS + 1)->self,
-                                  .head = head,
-                                  .head_bytes = wire_encode(&frame, head),
-                                  .body = frame.payload,
-                                  .body_bytes = frame.payload_bytes};
-    assert_int_equal(nic_tx_burst(nic_of(host), &send, 1), 1);
+    send_frame(node, host, frame);
 }
 
 static void reply(uint8_t node, uint8_t host)
@@ -131,6 +136,7 @@ static int open_client(void **state)
         stores[id] = 100u + id;
         tokens[id] = 0;
     }
+    incarnation = 5;
     logged = "";
     list = (struct wire_members_reply){.index = 5,
                                        .log_id = 101,
@@ -393,7 +399,6 @@ static void client_leaves_an_earlier_node_with_the_id_of_a_member(void **state)
     assert_int_equal(client_ready_ns(client), 0);
 }
 
-/* Nodes of version 0.2.0 report the addresses of their log wherever they run. */
 static void addresses_count_only_from_a_node_that_runs_where_its_log_expects_it(void **state)
 {
     (void)state;
@@ -533,6 +538,93 @@ static void client_asks_a_leader_other_than_the_presumed_one_for_its_term(void *
     assert_int_equal(statuses_due, 0);
 }
 
+/* Node 1 sends a frame under this incarnation. Returns whether the client has met a new process. */
+static bool meets_process(uint64_t sender_incarnation, struct wire_frame frame)
+{
+    const uint64_t before = client_counters(client)->processes_met;
+    const uint64_t accepted = client_wire_counters(client)->ok;
+    incarnation = sender_incarnation;
+    send_frame(1, 1, frame);
+    (void)client_poll(client, now_ns);
+    assert_int_equal(client_wire_counters(client)->ok, accepted + 1);
+    return client_counters(client)->processes_met != before;
+}
+
+static struct wire_frame status_of_term(uint64_t term)
+{
+    return (struct wire_frame){
+        .header.kind = WIRE_STATUS_REPLY,
+        .status_reply = {.role = WIRE_LEADER, .leader = 1, .term = term, .voters = list.voters}};
+}
+
+/* Node 1 leads in term 7, under incarnation 5. */
+static int open_admitted(void **state)
+{
+    (void)open_confirmed(state);
+    elect_node_1();
+    assert_true(client_lacks_admission(client));
+    assert_false(meets_process(5, status_of_term(7)));
+    assert_int_equal(client_admission(client), wire_first_admission(7));
+    return 0;
+}
+
+static void restarted_leader_has_another_admission_number(void **)
+{
+    assert_true(meets_process(6, (struct wire_frame){.header.kind = WIRE_TRIM_REPLY}));
+    assert_true(client_lacks_admission(client));
+    replaced_store = stores[1] + 50; /* Its incarnation is lower, but of another store. */
+    assert_true(meets_process(1, status_of_term(2)));
+    assert_int_equal(client_admission(client), wire_first_admission(2));
+}
+
+static void late_frame_of_an_earlier_incarnation_only_renews_the_claim(void **)
+{
+    const uint64_t met = client_counters(client)->processes_met;
+    assert_false(meets_process(4, status_of_term(6)));
+    assert_int_equal(receive_requests(1), 1u << 1);
+    incarnation = 5;
+    reply(1, 1);
+    assert_true(client_await_leader(client, now_ns));
+    assert_int_equal(client_counters(client)->processes_met, met);
+    assert_int_equal(client_admission(client), wire_first_admission(7));
+}
+
+static void claim_shows_that_a_node_has_restarted_on_an_old_disk(void **)
+{
+    const uint64_t met = client_counters(client)->processes_met;
+    const uint64_t sent_ns = ++now_ns;
+    assert_false(meets_process(3, status_of_term(2)));
+    assert_false(client_await_leader(client, now_ns));
+    assert_int_equal(receive_requests(1), 1u << 1);
+    reply(1, 1);
+    assert_int_equal(client_counters(client)->processes_met, met + 1);
+    assert_true(client_had_restarted(client, 1u << 1, sent_ns));
+    assert_true(client_await_leader(client, now_ns));
+    assert_true(client_lacks_admission(client));
+    assert_false(meets_process(3, status_of_term(2)));
+    assert_int_equal(client_admission(client), wire_first_admission(2));
+}
+
+static void busy_leader_on_an_old_disk_lowers_the_admission_number(void **)
+{
+    const struct wire_frame busy = {.header.kind = WIRE_REPLY,
+                                    .reply = {.status = WIRE_BUSY,
+                                              .first_sequence = 1,
+                                              .record_count = 1,
+                                              .detail = wire_first_admission(2)}};
+    assert_true(meets_process(3, busy));
+    assert_int_equal(client_admission(client), wire_first_admission(2));
+}
+
+/* Otherwise a member and an old copy of its disk would hold the client for as long as both run. */
+static void reply_to_a_probe_lowers_no_incarnation(void **)
+{
+    const struct wire_frame reply = {
+        .header = {.kind = WIRE_MEMBERS_REPLY, .token = tokens[1] + PROBE_TOKEN}};
+    assert_false(meets_process(3, reply));
+    assert_int_equal(client_admission(client), wire_first_admission(7));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -587,6 +679,16 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             client_asks_a_leader_other_than_the_presumed_one_for_its_term, open_confirmed,
             close_client),
+        cmocka_unit_test_setup_teardown(restarted_leader_has_another_admission_number,
+                                        open_admitted, close_client),
+        cmocka_unit_test_setup_teardown(late_frame_of_an_earlier_incarnation_only_renews_the_claim,
+                                        open_admitted, close_client),
+        cmocka_unit_test_setup_teardown(claim_shows_that_a_node_has_restarted_on_an_old_disk,
+                                        open_admitted, close_client),
+        cmocka_unit_test_setup_teardown(busy_leader_on_an_old_disk_lowers_the_admission_number,
+                                        open_admitted, close_client),
+        cmocka_unit_test_setup_teardown(reply_to_a_probe_lowers_no_incarnation, open_admitted,
+                                        close_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,7 @@ static const struct writer *writer;
 static int setup(void **state)
 {
     (void)state;
-    c = client_world_open(world_open(FRAME_BYTES_USUAL, 0), 1, 1);
+    c = client_world_open(world_open(FRAME_BYTES_USUAL, 0), 1, 3);
     writer = c->clients[0].writer;
     c->frame_ns = WORLD_STEP_NS / 2;
     c->delay_ns = DELAY_NS;

@@ -3,7 +3,6 @@
 #include "engine/base/time/units.h"
 #include "engine/client/reader/fetch.h"
 #include "engine/client/writer/writer_internal.h"
-#include "engine/wire/layout.h"
 #include "engine/wire/path_size.h"
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
@@ -212,70 +211,6 @@ static void next_doubt_completes_a_test_that_has_lost_its_pairs(void **state)
     client_world_close(c);
 }
 
-static const struct nic_ops *link_ops;
-static bool refuses_fragments;
-
-/* A port that checks each frame, and can refuse the fragments of a request. */
-static uint32_t send_checked(struct nic *nic, const struct nic_send *sends, uint32_t count)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        uint8_t bytes[FRAME_BYTES_MAX];
-        memcpy(bytes, sends[i].head, sends[i].head_bytes);
-        if (sends[i].body_bytes > 0) {
-            memcpy(bytes + sends[i].head_bytes, sends[i].body, sends[i].body_bytes);
-        }
-        const struct wire_self self = {.cluster = WORLD_CLUSTER,
-                                       .node = bytes[offsetof(struct header_layout, to)]};
-        struct wire_counters counters = {0};
-        struct wire_frame frame;
-        assert_int_equal(
-            wire_decode(&self, bytes, sends[i].head_bytes + sends[i].body_bytes, &frame, &counters),
-            WIRE_DROP_ok);
-        if (refuses_fragments && frame.header.kind == WIRE_REQUEST &&
-            frame.request.request_bytes > frame.payload_bytes) {
-            nic->tx_refused = nic_frames_between(i, count);
-            return link_ops->tx_burst(nic, sends, i);
-        }
-    }
-    return link_ops->tx_burst(nic, sends, count);
-}
-
-/* After a restart of the leader the writer treats it as an older one, until it knows better. */
-static void
-interrupted_fragments_with_a_condition_become_one_frame_for_an_older_leader(void **state)
-{
-    (void)state;
-    static const uint8_t payload[620];
-    const struct client_record records[] = {{payload, sizeof payload}, {payload, sizeof payload}};
-    struct client_world *c = client_world_open(world_open(FRAME_BYTES_USUAL, 0), 1, 1);
-    struct writer *writer = c->clients[0].writer;
-    client_world_append(c, 10, 8);
-    link_ops = c->clients[0].nic.ops;
-    struct nic_ops ops = *link_ops;
-    ops.tx_burst = send_checked;
-    c->clients[0].nic.ops = &ops;
-
-    c->to_nodes_bytes = NARROW_BYTES;
-    refuses_fragments = true;
-    assert_int_equal(writer_append_expecting(writer, records, 2, 10), 2);
-    client_world_step(c);
-    struct writer_request *request = writer_request_at(writer, writer->request_head);
-    for (uint32_t steps = 0; request->part_bytes >= request->bytes || !request->is_interrupted;
-         steps++) {
-        assert_true(steps < STEPS_MAX);
-        client_world_step(c);
-    }
-
-    c->to_nodes_bytes = FRAME_BYTES_USUAL;
-    refuses_fragments = false;
-    writer->pipelines = false;
-    writer_send_request(writer, request);
-    client_flush(c->clients[0].client);
-    client_world_append(c, 12, 8);
-    assert_int_equal(world_ask_status(c->w, world_wait_leader(c->w)).end_offset, 12);
-    client_world_close(c);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -286,8 +221,6 @@ int main(void)
         cmocka_unit_test(reader_that_changes_nodes_finds_that_its_paths_are_narrow),
         cmocka_unit_test(slow_reader_doubts_its_path_within_seconds),
         cmocka_unit_test(next_doubt_completes_a_test_that_has_lost_its_pairs),
-        cmocka_unit_test(
-            interrupted_fragments_with_a_condition_become_one_frame_for_an_older_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

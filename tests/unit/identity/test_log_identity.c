@@ -34,13 +34,6 @@ static bool report(uint8_t node, uint64_t log_id)
     return report_store(node, log_id, log_id + node);
 }
 
-/* A node of version 0.1.0. */
-static void report_status(uint8_t node, uint64_t log_id)
-{
-    const struct wire_status_reply status = {.bootstrapped = log_id != 0, .voters = 0x0e};
-    log_identity_status(&identity, (struct log_sender){node, log_id + node, 1}, &status);
-}
-
 /* Nodes 1 to 3 answer in each round with these logs; 0: not at all. */
 static void answer(uint32_t rounds, uint64_t first, uint64_t second, uint64_t third)
 {
@@ -283,7 +276,8 @@ static void outdated_nodes_are_accepted_on_request_only_if_no_current_one_answer
     answer(2 * ROUNDS, OURS, 0, OURS);
     assert_uses(1, OURS, 0x04);
     log_identity_accept_outdated(&identity);
-    assert_uses(1, OURS, 0x0a);
+    assert_int_equal(identity.number, 1);
+    assert_int_equal(identity.log.log_id, OURS);
 }
 
 static void old_list_of_a_lagging_node_does_not_hide_a_later_voter(void **state)
@@ -326,28 +320,16 @@ static void list_that_was_truncated_gives_way_to_one_with_the_leader(void **stat
 static void nodes_that_name_no_log_are_known_by_their_stores(void **state)
 {
     (void)state;
-    for (uint8_t node = 1; node <= 3; node++) {
-        report_status(node, OURS);
-    }
-    assert_uses(1, 0, 0x06);
-    report_status(1, OURS); /* So node 3 has answered while the log existed. */
-    assert_uses(1, 0, 0x0e);
-    report_status(1, 0); /* A new disk. */
-    report_status(2, THEIRS);
-    assert_uses(1, 0, 0x08);
-    report_status(3, THEIRS);
-    assert_uses(2, 0, 0x0c);
-}
-
-static void upgrade_of_the_nodes_keeps_the_log(void **state)
-{
-    (void)state;
-    report_status(1, OURS);
-    report_status(2, OURS);
     list.level = LEVEL_FIRST;
-    assert_true(report(1, OURS));
-    report_status(3, OURS);
-    assert_uses(1, OURS, 0x0e);
+    for (uint8_t node = 1; node <= 3; node++) {
+        (void)report(node, 0);
+    }
+    assert_uses(1, 0, 0x0e);
+    (void)report_store(2, 0, THEIRS + 2);
+    assert_int_equal(log_identity_relation(&identity, 2), LOG_OTHER);
+    assert_true(report_store(1, OURS, 1));
+    assert_int_equal(identity.number, 1);
+    assert_int_equal(identity.log.log_id, OURS);
 }
 
 /* Node 4 has joined, but still has a configuration from before that. */
@@ -395,7 +377,6 @@ int main(void)
         cmocka_unit_test_setup(old_list_of_a_lagging_node_does_not_hide_a_later_voter, begin),
         cmocka_unit_test_setup(list_that_was_truncated_gives_way_to_one_with_the_leader, begin),
         cmocka_unit_test_setup(nodes_that_name_no_log_are_known_by_their_stores, begin),
-        cmocka_unit_test_setup(upgrade_of_the_nodes_keeps_the_log, begin),
         cmocka_unit_test_setup(old_list_of_a_lagging_member_does_not_exclude_it, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
