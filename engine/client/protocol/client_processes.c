@@ -1,4 +1,4 @@
-/* client_versions.c: notes which process each node runs, and its admission number. */
+/* client_processes.c: notes which process each node runs, and its admission number. */
 #include "engine/client/protocol/client_internal.h"
 
 #include "engine/base/min_max.h"
