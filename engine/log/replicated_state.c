@@ -430,19 +430,14 @@ bool replicated_apply(struct replicated_state *replicated, uint64_t index)
     return has_moved;
 }
 
-void replicated_discard(struct replicated_state *replicated, uint64_t offset, uint64_t index)
+void replicated_discard(struct replicated_state *replicated, uint64_t index)
 {
     const struct log_start *next =
         replicated_boundary_above(replicated, replicated->wanted_start.position);
-    if (next == NULL || next->last.index > replicated->applied_index) {
-        return;
-    }
-    /* Entries without records of clients may lie between two places of one offset. */
-    if (next->offset < offset || next->last.index <= index) {
+    if (next != NULL && next->last.index <= min_u64(index, replicated->applied_index)) {
         replicated->wanted_start = *next;
     }
 }
-
 uint64_t replicated_last_trim_position(const struct replicated_state *replicated)
 {
     uint64_t position = replicated->trimmed_position;

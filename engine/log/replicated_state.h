@@ -127,10 +127,9 @@ void replicated_truncate(struct replicated_state *replicated,
                          uint64_t last_index,
                          uint64_t position);
 
-/* This log is full, and may discard committed entries up to `index` and those with records below
- * client offset `offset`, without a trim. Let it start at its next boundary if it may discard
- * everything below. */
-void replicated_discard(struct replicated_state *replicated, uint64_t offset, uint64_t index);
+/* This log is full, and may discard committed entries up to `index` without a trim. Let it start at
+ * its next boundary if it may discard everything below. */
+void replicated_discard(struct replicated_state *replicated, uint64_t index);
 
 /* Where the last trim in the log lets it begin, committed or not; 0: there is none. */
 uint64_t replicated_last_trim_position(const struct replicated_state *replicated);

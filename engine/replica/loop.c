@@ -113,7 +113,8 @@ static uint64_t commit_deadline_ns(const struct replica *r)
 static raft_set wanted_reports(const struct replica *r)
 {
     return replica_bootstrap_wanted(r) | replica_renewals_wanted(r) | replica_sizes_wanted(r) |
-           replica_full_wanted(r) | replica_leader_wanted(r, r->loop->queried_ns);
+           replica_full_wanted(r) | replica_restarts_wanted(r) |
+           replica_leader_wanted(r, r->loop->queried_ns);
 }
 
 uint64_t replica_deadline_ns(const struct replica *r)

@@ -16,7 +16,7 @@
 /* UPGRADE: raise the feature level of the cluster (engine/base/level.h), which never falls. */
 struct wire_upgrade {
     uint32_t level; /* The new level; 0: only report whether an upgrade is possible. */
-    uint8_t remove; /* A member that the same entry removes, so that it need not know the level. */
+    uint8_t remove; /* A member that version 0.9.0 removes with the same entry. Not 0: refused. */
     uint8_t reserved[3];
 };
 
@@ -29,9 +29,10 @@ enum wire_upgrade_outcome {
     WIRE_UPGRADE_BUSY,        /* The leader cannot append the entry now: try again. */
     WIRE_UPGRADE_NOT_LEADER,  /* `leader` may be the leader. */
     WIRE_UPGRADE_FULL,        /* The log has no room for what the level needs. */
-    WIRE_UPGRADE_NO_FOLLOWER, /* The node to remove is no member, or is the leader. */
-    WIRE_UPGRADE_TOO_FEW,     /* One voter would remain. */
-    WIRE_UPGRADE_TOO_LATE,    /* Another entry raises the level, and does not remove the node. */
+    /* Refusals of `remove`. Only version 0.9.0 sends the first two. */
+    WIRE_UPGRADE_NO_FOLLOWER,
+    WIRE_UPGRADE_TOO_FEW,
+    WIRE_UPGRADE_TOO_LATE,
     WIRE_UPGRADE_OUTCOME_COUNT
 };
 
@@ -54,7 +55,7 @@ enum wire_trim_outcome {
     WIRE_TRIM_IN_PROGRESS, /* Repeat the request. */
     WIRE_TRIM_NOT_LEADER,
     WIRE_TRIM_BEYOND_END, /* Refused: the log ends below the offset. */
-    WIRE_TRIM_OLD_LEVEL,  /* Refused: the feature level has no snapshots. */
+    WIRE_TRIM_OLD_LEVEL,  /* Only from version 0.9.0: refused below feature level 3. */
     WIRE_TRIM_OUTCOME_COUNT
 };
 
@@ -83,8 +84,7 @@ struct wire_path_reply {
 struct wire_members {
     uint8_t address_of; /* Also report the address of this member as typed; 0: of none. */
     uint8_t joiner;     /* The sender is this node, and its log is empty; 0: it is not. */
-    /* Also report IPv6 addresses. Versions before 0.9.0 drop such a request and such a reply. They
-     * have no IPv6 address, so only a request to one sets this. */
+    /* Also report IPv6 addresses. Only a request to such an address sets this. */
     bool wants_ipv6;
 };
 
@@ -142,7 +142,7 @@ struct wire_change {
 enum wire_change_outcome {
     WIRE_CHANGE_STALE = RAFT_CHANGE_OUTCOME_COUNT, /* base_index is not the configuration's. */
     WIRE_CHANGE_ADDRESS_TAKEN,                     /* `nodes` has the address. */
-    WIRE_CHANGE_OLD_LEVEL,
+    WIRE_CHANGE_OLD_LEVEL,    /* Only from version 0.9.0, below LEVEL_MEMBERS. */
     WIRE_CHANGE_FULL,         /* The log has no room for the entry. */
     WIRE_CHANGE_OTHER_FAMILY, /* The leader has IPv4 and the address IPv6, or the reverse. */
     WIRE_CHANGE_OUTCOME_COUNT
@@ -159,7 +159,7 @@ enum wire_position_action {
     WIRE_POSITION_LIST,
     WIRE_POSITION_SET, /* A position only rises, so a late or repeated frame changes nothing. */
     WIRE_POSITION_REMOVE,
-    WIRE_POSITION_REWIND, /* Like SET, but it only falls. For nodes that know LEVEL_BATCHES. */
+    WIRE_POSITION_REWIND, /* Like SET, but it only falls. */
     WIRE_POSITION_ACTION_COUNT
 };
 
@@ -176,7 +176,7 @@ enum wire_position_outcome {
     WIRE_POSITION_BEYOND_END, /* Refused: the committed records end below the offset. */
     WIRE_POSITION_TOO_MANY,   /* Refused: READERS_MAX other readers have positions. */
     WIRE_POSITION_FULL,       /* Refused: the log has no room for the entry. */
-    WIRE_POSITION_OLD_LEVEL,
+    WIRE_POSITION_OLD_LEVEL,  /* Only from version 0.9.0, below LEVEL_MEMBERS. */
     WIRE_POSITION_OUTCOME_COUNT
 };
 

@@ -1,8 +1,7 @@
 /* flow_frames.h: the frames with which a client and a node keep many frames in flight. wire.h
  * includes this file.
  *
- * A client sends them only to a node that knows LEVEL_CLIENTS, whatever level is in force. A node
- * sends them only in reply.
+ * A node sends them only in reply.
  */
 #ifndef ENGINE_WIRE_FLOW_FRAMES_H
 #define ENGINE_WIRE_FLOW_FRAMES_H
@@ -40,8 +39,8 @@ struct wire_read_range {
     uint16_t frame_bytes; /* The largest frame that the client accepts. */
     bool once;            /* A further stream that repairs a hole, and is never renewed. */
     bool asks;            /* Reply at once, without records, where the stream is. */
-    bool batches;         /* Records keep `continues`. Only for a node that knows LEVEL_BATCHES. */
-    bool large;           /* Large batches are welcome. Only for a node that knows LEVEL_LARGE. */
+    bool batches;         /* Records keep `continues`. */
+    bool large;           /* Large batches are welcome. */
 };
 
 /* A node pads a frame of a stream to its full size if fewer bytes than these remain. */

@@ -43,8 +43,8 @@ struct prefix_layout {
     uint64_t cluster;
 };
 
-/* A node draws this id at each start, so a node on a copy of its disk has another one. Clients and
- * nodes of 0.3.0 send zeros. */
+/* A node draws this id at each start, so a node on a copy of its disk has another one. Clients
+ * send zeros. */
 struct instance_id {
     uint8_t bytes[WIRE_INSTANCE_BYTES];
 };

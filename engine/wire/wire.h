@@ -115,8 +115,8 @@ struct wire_entry {
     struct page_mark last_mark;
 };
 
-/* The token of an ENTRY is 0 before version 0.6.0. Now it has the number of the frame, or of the
- * first one of its run, above these flags. */
+/* The token of an ENTRY has the number of the frame, or of the first one of its run, above these
+ * flags. */
 #define WIRE_TOKEN_ASKS         1u /* The leader wants an ACK at once. */
 #define WIRE_TOKEN_PARTIAL      2u /* A poll: its entry has not been sent whole. */
 #define WIRE_TOKEN_NUMBER_SHIFT 2u
@@ -144,10 +144,11 @@ struct wire_ack {
     uint64_t received_index;  /* The follower has all entries up to here, complete. */
     uint64_t credit_position; /* The leader may send entries that end at or below this position. */
     uint64_t space_position;  /* Where the follower's log is full. */
-    /* With has_missing: the entry whose fragments in missing_bitmap are missing. */
+    /* With has_missing: the entry whose fragments in missing_bitmap are missing. Version 0.9.0 may
+     * send that in an ACK that is not `matched`. The leader ignores it. */
     uint64_t missing_index;
     uint64_t missing_bitmap;
-    /* Only for a leader that numbers its frames, if `matched`, and instead of has_missing: */
+    /* Only if `matched`, and without has_missing: */
     uint64_t echo;       /* The highest number that has arrived; 0: none. */
     uint32_t gap_count;  /* The frame's payload has them, in rising order. */
     const uint8_t *gaps; /* Not aligned. */
@@ -304,7 +305,7 @@ struct wire_read {
     bool waits;
     /* `offset` is a time. The reply has no records, and the offset of the first one with at least
      * that time, or the committed end. Its start_offset is 0 if the node knows that all trimmed
-     * records are older. Only for nodes that know LEVEL_TIME. */
+     * records are older. */
     bool by_time;
 };
 

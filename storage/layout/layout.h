@@ -83,7 +83,8 @@ struct superblock {
     uint64_t start_incomplete; /* 1: see wal_trim_incomplete(). Version 0.1.0 writes 0. */
     struct kept_members members;
     uint64_t protection; /* PROTECTION_*. Versions before 0.4.0 write 0. */
-    /* LEVEL_NEWEST of the program that formatted the log; 0: before 0.5.0. */
+    /* LEVEL_NEWEST of the program that formatted the log; 0: before 0.5.0. Only version 0.9.0
+     * reads it, to choose the level of a new cluster. */
     uint32_t format_level;
     uint32_t joins_only;     /* 1: see format_config.joins_only. */
     uint64_t diverged_index; /* A leader lacked this entry (rule M8); 0: none did. */

@@ -530,7 +530,7 @@ static void operation_query(void)
     switch (choice % 4) {
     case 0:
         frame.header.kind = (choice & 128) != 0 ? WIRE_UPGRADE : WIRE_STATUS;
-        frame.upgrade.level = (choice & 128) != 0 ? (uint32_t)next_number(1) % 4 : 0;
+        frame.upgrade.level = (choice & 128) != 0 ? (uint32_t)next_number(1) % 8 : 0;
         break;
     case 1:
         if ((choice & 128) != 0) {

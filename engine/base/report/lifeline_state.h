@@ -8,7 +8,7 @@
 
 enum lifeline_state {
     LIFELINE_WORKS,
-    LIFELINE_OFF,         /* By setting or flag, or in a version before 0.7.0. */
+    LIFELINE_OFF,         /* By setting or flag. */
     LIFELINE_OWN_ADDRESS, /* Of a DPDK port, so the kernel cannot answer for the node. */
     LIFELINE_NO_LISTENER,
     LIFELINE_NO_CONNECTION, /* To the leader. */

@@ -63,16 +63,15 @@ uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *addr
 
 /* reports.c */
 
-/* What a peer has last reported about itself. What its version does not report is 0. */
+/* What a peer has last reported about itself. */
 struct peer_report {
     raft_set voters; /* That it knows; 0: it has not replied. */
 
     /* The rest is of one store, which this node's log named when the reply came. */
     uint64_t store;
-    uint64_t start_offset; /* Of its log. */
-    uint64_t received_ns;  /* When the fields below arrived; 0: there is no report. */
-    uint64_t incarnation;  /* That has sent them. */
-    bool was_leader;       /* This node followed it then. */
+    uint64_t received_ns; /* When the fields below arrived; 0: there is no report. */
+    uint64_t incarnation; /* That has sent them. */
+    bool was_leader;      /* This node followed it then. */
     uint32_t level_newest;
     bool may_lead;
     uint64_t file_retention_bytes;
@@ -92,6 +91,8 @@ uint32_t replica_peer_level(const struct replica *r, uint8_t peer);
 raft_set replica_require_reports(struct replica *r, raft_set peers);
 /* The peers to query for that, or for the cluster's first entry. */
 raft_set replica_renewals_wanted(const struct replica *r);
+/* The peers that this node hears, and whose present incarnation has not reported. */
+raft_set replica_restarts_wanted(const struct replica *r);
 /* The leader that this node follows, unless it has reported since that time. */
 raft_set replica_leader_wanted(const struct replica *r, uint64_t since_ns);
 /* Query the `wanted` peers if the deadline below has come. Returns the number of frames. */

@@ -1,8 +1,9 @@
 /* reports.c: what the peers report about themselves, and the query for it.
  *
- * A node asks as a client would, with STATUS and STATS, because nodes of every version answer
- * these. A report of a feature level is valid for a limited time and for one incarnation, because a
- * node may restart with another version.
+ * A node asks as a client would, with STATUS and STATS, which nodes of every version answer. It
+ * asks each incarnation of a peer at least once, to find a version that is too old. A report of a
+ * feature level is valid for a limited time and for one incarnation, because a node may restart
+ * with another version.
  *
  * Each part says whose reports it needs now. One timer asks these peers, so no peer gets more than
  * one query in a heartbeat interval.
@@ -58,6 +59,22 @@ raft_set replica_renewals_wanted(const struct replica *r)
     bool is_founding = UNLIKELY(!raft_bootstrapped(r->raft)) && raft_last(r->raft).index == 0 &&
                        !raft_is_joining(r->raft);
     return is_required || is_founding ? stale_peers(r) : 0;
+}
+
+raft_set replica_restarts_wanted(const struct replica *r)
+{
+    raft_set wanted = 0;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint8_t peer = r->context.peers[i].id;
+        bool is_new = r->members->reports[peer].incarnation < r->members->peer_incarnations[peer];
+        wanted |= UNLIKELY(is_new) && replica_peer_is_heard(r, peer) ? set_of(peer) : 0;
+    }
+    return wanted;
+}
+
+raft_set replica_too_old_peers(const struct replica *r)
+{
+    return r->members->queries.too_old;
 }
 
 raft_set replica_leader_wanted(const struct replica *r, uint64_t since_ns)
@@ -148,7 +165,7 @@ bool replica_decode_reply(struct replica *r,
     return kind == WIRE_MEMBERS_REPLY || (is_report && r->opened);
 }
 
-/* Every version has these facts in its first reply, if it has them at all. */
+/* The first reply has all of these facts. */
 static void read_stats(const struct wire_frame *stats, struct peer_report *report)
 {
     struct report facts = {0};
@@ -159,8 +176,7 @@ static void read_stats(const struct wire_frame *stats, struct peer_report *repor
     report->level_newest = level < UINT32_MAX ? (uint32_t)level : UINT32_MAX;
     report->may_lead = report_number_or(&facts, REPORT_unfit, FITNESS_FIT) == FITNESS_FIT;
     report->file_retention_bytes = report_number_or(&facts, REPORT_log_retention_bytes, 0);
-    report->retention_bytes =
-        report_number_or(&facts, REPORT_log_retention_in_force, report->file_retention_bytes);
+    report->retention_bytes = report_number_or(&facts, REPORT_log_retention_in_force, 0);
     report->file_age_ns = report_number_or(&facts, REPORT_log_age_ns, 0);
     report->start_index = report_number_or(&facts, REPORT_log_start_index, 0);
     report->trim_index = report_number_or(&facts, REPORT_log_trim_index, 0);
@@ -177,11 +193,12 @@ void replica_report_receive(struct replica *r, const struct wire_frame *reply)
         *report = (struct peer_report){.voters = report->voters, .store = header->from_store};
     }
     if (header->kind == WIRE_STATUS_REPLY) {
-        report->start_offset = reply->status_reply.start_offset;
         return;
     }
     ASSERT(header->kind == WIRE_STATS_REPLY);
     report->received_ns = r->context.now_ns;
     report->was_leader = header->from == raft_leader(r->raft);
     read_stats(reply, report);
+    r->members->queries.too_old &= ~set_of(header->from);
+    r->members->queries.too_old |= report->level_newest < LEVEL_SERVED ? set_of(header->from) : 0;
 }

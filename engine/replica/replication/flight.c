@@ -4,9 +4,8 @@
  * highest number that has arrived. All frames up to that one have left the network. So a gap in
  * that ACK is a new loss unless a later frame fills it.
  *
- * A follower before version 0.6.0 echoes nothing, and reports only its first gap. Each of its ACKs
- * frees the whole window, which keeps its first size, and a retransmission counts as in flight for
- * one round trip.
+ * An ACK echoes nothing until a frame of the stream has arrived. Such an ACK frees the whole
+ * window.
  */
 #include "engine/replica/replication/stream_out_internal.h"
 
@@ -112,16 +111,6 @@ static uint64_t sent_fragments(const struct stream_out *out, const struct stream
     return bytes == 0 ? 0 : reassembly_bits((bytes - 1) / sent->fragment_bytes + 1);
 }
 
-static bool
-is_repeat_in_flight(const struct stream_out *out, const struct stream_sent *sent, uint64_t now_ns)
-{
-    if (out->flight.has_echo) {
-        return sent->repeat_number > out->flight.arrived_number;
-    }
-    uint64_t trip_ns = out->trip.smoothed_ns != 0 ? out->trip.smoothed_ns : STREAM_POLL_LOST_NS;
-    return now_ns - sent->sent_ns < trip_ns;
-}
-
 static void note_gap(struct stream_out *out,
                      const struct replica_context *context,
                      uint64_t index,
@@ -137,7 +126,7 @@ static void note_gap(struct stream_out *out,
                                      .fragment_bytes = FRAGMENT_BYTES_MIN,
                                      .fragmented_bytes = ENTRY_BYTES_MAX};
     }
-    sent->repeated = is_repeat_in_flight(out, sent, context->now_ns) ? sent->repeated : 0;
+    sent->repeated = sent->repeat_number > out->flight.arrived_number ? sent->repeated : 0;
     uint64_t lost = bitmap & sent_fragments(out, sent) & ~sent->repeated & ~sent->missing;
     if (lost == 0) {
         return;
@@ -149,11 +138,9 @@ static void note_gap(struct stream_out *out,
     if (is_first) {
         frame_size_check_loss(out, context, index, bitmap);
     }
-    if (out->flight.has_echo) {
-        out->flight.lost_index = max_u64(index, out->flight.lost_index);
-        (void)window_lost(&out->flight.window, (uint32_t)__builtin_popcountll(lost), sent->sent_ns,
-                          context->now_ns);
-    }
+    out->flight.lost_index = max_u64(index, out->flight.lost_index);
+    (void)window_lost(&out->flight.window, (uint32_t)__builtin_popcountll(lost), sent->sent_ns,
+                      context->now_ns);
 }
 
 /* A gap may lie at or below out->received_index, which never falls within a stream: when the
@@ -163,9 +150,6 @@ note_gaps(struct stream_out *out, const struct replica_context *context, const s
 {
     const uint64_t first = max_u64(out->durable_index, context->log->start.last.index) + 1;
     const uint64_t end = out->next_index + (out->next_offset > 0);
-    if (ack->has_missing && ack->missing_index >= first && ack->missing_index < end) {
-        note_gap(out, context, ack->missing_index, ack->missing_bitmap, true);
-    }
     for (uint32_t i = 0; i < ack->gap_count; i++) {
         const struct wire_gap gap = wire_gap_at(ack, i);
         const uint64_t begin = ack->received_index + gap.distance;
@@ -206,7 +190,7 @@ bool flight_ack(struct stream_out *out,
     if (UNLIKELY(flight->timed_number != 0) && echo >= flight->timed_number) {
         measure(flight, context);
     }
-    if (UNLIKELY(ack->has_missing || ack->gap_count > 0)) {
+    if (UNLIKELY(ack->gap_count > 0)) {
         note_gaps(out, context, ack);
     }
     return flight->has_echo && echo > before && before < flight->data_number;

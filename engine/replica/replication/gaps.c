@@ -44,7 +44,7 @@ static bool is_before(struct stream_mark frame, struct stream_mark mark)
  * after a higher one is late. If it was a gap already, an ACK lets the leader take that back. */
 __attribute__((noinline)) static void note_late(struct stream_in *in, struct stream_mark frame)
 {
-    if (frame.number == 0 || !is_before(frame, in->aging)) {
+    if (!is_before(frame, in->aging)) {
         return;
     }
     const bool was_gap = is_before(frame, in->aged);
@@ -53,12 +53,10 @@ __attribute__((noinline)) static void note_late(struct stream_in *in, struct str
     in->ack_requested |= was_gap;
 }
 
-void gaps_note_frame(struct stream_in *in,
-                     const struct wire_frame *frame,
-                     uint64_t token,
-                     uint64_t now_ns)
+void gaps_note_frame(struct stream_in *in, const struct wire_frame *frame, uint64_t now_ns)
 {
     const struct wire_entry *entry = &frame->entry;
+    const uint64_t token = frame->header.token;
     struct stream_mark mark = {
         .index = entry->id.index, .number = token >> WIRE_TOKEN_NUMBER_SHIFT, .arrived_ns = now_ns};
     if (frame->payload_bytes == 0) { /* A poll names the last entry that was begun. */
@@ -166,16 +164,9 @@ void gaps_update(struct stream_in *in, const struct replica_context *context)
 
 /* ---- Reports. ---- */
 
-/* Report all gaps to a leader that numbers its frames, and only the first gap to any other. */
 __attribute__((noinline)) static void
 list_gaps(struct stream_in *in, const struct replica_context *context, struct wire_ack *ack)
 {
-    if (ack->echo == 0) {
-        ack->missing_bitmap = missing_fragments(in, &in->aged, ack->received_index + 1);
-        ack->has_missing = ack->missing_bitmap != 0;
-        ack->missing_index = ack->has_missing ? ack->received_index + 1 : 0;
-        return;
-    }
     if (raft_truncate_pending(context->raft)) {
         return; /* The follower would drop retransmissions too, which would look like congestion. */
     }
@@ -215,7 +206,7 @@ void gaps_report(struct stream_in *in,
     }
     if (is_current_stream) {
         ack->received_index = received_index(in, context);
-        if (may_report) {
+        if (may_report && ack->echo != 0) {
             list_gaps(in, context, ack);
         }
     }
@@ -227,10 +218,8 @@ static uint64_t report_due_ns(const struct stream_in *in)
         return UINT64_MAX;
     }
     uint64_t first_ns = in->gap_since_ns + STREAM_GAP_NS;
-    /* A leader that numbers its frames asks again by itself. */
-    uint64_t repeat_ns = in->seen.number == 0    ? in->reported_ns + STREAM_GAP_REPEAT_NS
-                         : in->later_gap_ns != 0 ? in->later_gap_ns + STREAM_GAP_NS
-                                                 : UINT64_MAX;
+    /* The leader asks again by itself, so only a later gap needs another report. */
+    uint64_t repeat_ns = in->later_gap_ns != 0 ? in->later_gap_ns + STREAM_GAP_NS : UINT64_MAX;
     bool is_reported = in->reported_index == in->gap_index && in->reported_ns > in->gap_since_ns;
     return is_reported && repeat_ns > first_ns ? repeat_ns : first_ns;
 }

@@ -16,10 +16,7 @@ void gaps_begin(struct stream_in *in);
 void gaps_forget(struct stream_in *in);
 
 /* Note how far a frame of kind ENTRY shows the leader to have sent. */
-void gaps_note_frame(struct stream_in *in,
-                     const struct wire_frame *frame,
-                     uint64_t token,
-                     uint64_t now_ns);
+void gaps_note_frame(struct stream_in *in, const struct wire_frame *frame, uint64_t now_ns);
 
 /* Look for gaps. Call it after each frame, and at stream_in_deadline_ns(). */
 void gaps_update(struct stream_in *in, const struct replica_context *context);

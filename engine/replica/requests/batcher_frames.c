@@ -1,10 +1,10 @@
 /* batcher_frames.c: makes complete requests of the frames of kind REQUEST. See batcher.h.
  *
  * A pipelined request is held while its session lacks earlier requests or the open entry has no
- * room, so its client sends each frame once unless the network loses it. A request of an older
- * client is held only behind others: those of its session, or those that would otherwise take all
- * the room. An OPEN or END is held while the open entry has no room. To the session a held request
- * is like a late datagram.
+ * room, so its client sends each frame once unless the network loses it. A plain request, as a
+ * client of version 0.9.0 sends at first, is held only behind others: those of its session, or
+ * those that would otherwise take all the room. An OPEN or END is held while the open entry has no
+ * room. To the session a held request is like a late datagram.
  *
  * A request of several frames that would begin the next entry is placed in that entry's slot of the
  * log (staging.h). Invariant: a request is placed only while no entry is open, and every other use
@@ -79,23 +79,20 @@ static bool report_missing(const struct batcher *batcher,
 }
 
 /* Correct an earlier receipt: the frame with this head has completed its request. A repair ends
- * with a frame that asks, so any other frame was late. A client without `wants_next` may be older
- * than 0.5.0, and would drop this receipt. */
+ * with a frame that asks, so any other frame was late. */
 __attribute__((noinline)) static void report_complete(const struct batcher *batcher,
                                                       const struct replica_context *context,
                                                       const struct client_request *request,
                                                       uint64_t next_sequence)
 {
     const struct wire_request *head = &request->head;
-    if (head->wants_next) {
-        send_receipt(context, request,
-                     (struct wire_receipt){.session = head->session,
-                                           .received_sequence = staging_received_end(
-                                               &batcher->staging, request, next_sequence),
-                                           .arrived = UINT64_MAX,
-                                           .has_last = true,
-                                           .asked_end = head->asks ? 0 : head->request_bytes});
-    }
+    send_receipt(context, request,
+                 (struct wire_receipt){.session = head->session,
+                                       .received_sequence = staging_received_end(
+                                           &batcher->staging, request, next_sequence),
+                                       .arrived = UINT64_MAX,
+                                       .has_last = true,
+                                       .asked_end = head->asks ? 0 : head->request_bytes});
 }
 
 /* Send a receipt for a large request. These receipts also advance the client's window. */
@@ -157,7 +154,7 @@ __attribute__((noinline)) static bool follows_held_request(const struct batcher 
                request->head.first_sequence;
 }
 
-/* Whether a request of an older client must wait behind others. */
+/* Whether a plain request must wait behind others. */
 static bool is_behind(const struct batcher *batcher,
                       const struct replica_context *context,
                       const struct client_request *request)
@@ -420,7 +417,7 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
             staging_park_next(staging);
             continue;
         }
-        /* An older client gets no receipts, so only an answer tells it of a gap. */
+        /* A plain request gets no receipts, so only an answer reports its gap. */
         if (order == ORDER_AHEAD && request->head.pipelined) {
             staging_defer_next(staging);
             continue;

@@ -63,7 +63,7 @@ static void name_has_1_to_40_bytes(void **state)
     assert_true(decode(&reader, sizeof reader));
 }
 
-/* An older leader removes a position without its mark. */
+/* Version 0.9.0 removes a position without its mark. */
 static void hold_mark_without_its_position_is_dropped(void **state)
 {
     (void)state;

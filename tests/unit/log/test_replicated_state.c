@@ -180,18 +180,16 @@ static void full_log_discards_one_segment_at_a_time(void **state)
     }
     assert_true(replicated_boundary_below(&f->replicated, 2 * SEGMENT - 1, &first));
     assert_true(replicated_boundary_below(&f->replicated, 3 * SEGMENT - 1, &second));
-    replicated_discard(&f->replicated, UINT64_MAX, 0);
+    replicated_discard(&f->replicated, UINT64_MAX);
     assert_int_equal(f->replicated.wanted_start.position, 0); /* Nothing is committed. */
     assert_false(replicated_apply(&f->replicated, f->index));
-    replicated_discard(&f->replicated, first.offset, 0);
+    replicated_discard(&f->replicated, first.last.index - 1);
     assert_int_equal(f->replicated.wanted_start.position, 0);
-    replicated_discard(&f->replicated, second.offset, 0);
+    replicated_discard(&f->replicated, UINT64_MAX); /* One segment at a time. */
     assert_int_equal(f->replicated.wanted_start.position, first.position);
-    replicated_discard(&f->replicated, second.offset, 0);
+    replicated_discard(&f->replicated, second.last.index - 1);
     assert_int_equal(f->replicated.wanted_start.position, first.position);
-    replicated_discard(&f->replicated, second.offset, second.last.index - 1);
-    assert_int_equal(f->replicated.wanted_start.position, first.position);
-    replicated_discard(&f->replicated, second.offset, second.last.index);
+    replicated_discard(&f->replicated, second.last.index);
     assert_int_equal(f->replicated.wanted_start.position, second.position);
 }
 
@@ -230,7 +228,7 @@ static void no_log_begins_within_a_large_batch(void **state)
     assert_false(replicated_boundary_below(&f->replicated, f->position - 1, &start));
     assert_int_equal(replicated_boundary_before(&f->replicated, f->offset - 1).position, 0);
     assert_int_equal(replicated_boundary_before(&f->replicated, f->offset).position, f->position);
-    replicated_discard(&f->replicated, 0, f->index);
+    replicated_discard(&f->replicated, f->index);
     assert_int_equal(f->replicated.wanted_start.position, f->position);
 }
 

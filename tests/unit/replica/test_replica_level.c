@@ -312,6 +312,27 @@ static void upgrade_that_would_remove_a_member_is_refused(void **)
     world_close(w);
 }
 
+static void node_finds_a_peer_whose_version_is_too_old_until_that_restarts(void **)
+{
+    struct world *w = open_claiming(0, 0, 0);
+    const uint32_t old = world_wait_leader(w);
+    w->levels[old] = LEVEL_SERVED - 1;
+    world_restart_one(w, old);
+    settle(w);
+    while (world_wait_leader(w) != old) { /* Followers hear only their leader. */
+        transfer_away(w);
+    }
+    settle(w);
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        assert_int_equal(replica_too_old_peers(w->replica[node]), node == old ? 0 : 2u << old);
+    }
+    w->levels[old] = 0;
+    world_restart_one(w, old);
+    settle(w);
+    assert_int_equal(replica_too_old_peers(w->replica[world_wait_leader(w)]), 0);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -330,6 +351,7 @@ int main(void)
         cmocka_unit_test(upgrade_is_refused_naming_members_that_do_not_know_the_level),
         cmocka_unit_test(next_level_waits_for_an_operator_and_for_every_member),
         cmocka_unit_test(upgrade_that_would_remove_a_member_is_refused),
+        cmocka_unit_test(node_finds_a_peer_whose_version_is_too_old_until_that_restarts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

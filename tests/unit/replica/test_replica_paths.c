@@ -13,7 +13,6 @@ static uint32_t tester; /* The path under test is from this node to `peer`. */
 static uint32_t peer;
 static uint32_t path_bytes_max;
 static uint32_t path_frames;
-static uint32_t path_requests; /* Those of the kind PATH. */
 
 static bool lose(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
 {
@@ -27,7 +26,6 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
     struct header_layout header;
     memcpy(&header, data, sizeof header);
     path_frames++;
-    path_requests += header.kind == WIRE_PATH;
     return header.frame_bytes > path_bytes_max;
 }
 
@@ -41,7 +39,6 @@ static void open_path(uint32_t bytes_max)
     w->net.lose = lose;
     path_bytes_max = bytes_max;
     path_frames = 0;
-    path_requests = 0;
 }
 
 static bool has_peer(raft_set nodes)
@@ -82,11 +79,11 @@ static void follower_tests_a_path_only_on_request(void **state)
     open_path(FRAME_BYTES_USUAL);
     assert_false(ask(1, false));
     assert_false(peer_is_in(REPORT_peers_reached) || peer_is_in(REPORT_peers_unreached));
-    assert_in_range(await_result(1), 4, 10);
+    assert_in_range(await_result(1), 2, 8);
     assert_int_equal(w->path_reply.lossy, 0);
     assert_true(peer_is_in(REPORT_peers_reached));
     world_run_by(w, 2 * TEST_MS, WORLD_MS);
-    assert_int_equal(path_frames, 6);
+    assert_int_equal(path_frames, 4);
     assert_int_equal(replica_counters(w->replica[tester])->frames_dropped, 0);
     world_close(w);
 }

@@ -255,7 +255,7 @@ static void log_too_small_to_restate_all_sessions_neither_counts_nor_leads(void 
     world_close(w);
 }
 
-/* As if node 3 were of version 0.1.0: its replies to STATS are lost. */
+/* The replies of node 3 to STATS are lost. */
 static bool
 lose_sizes(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
 {

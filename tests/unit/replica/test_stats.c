@@ -367,7 +367,7 @@ static void main_list_has_only_the_counters_of_released_versions(void **state)
     for (uint32_t item = REPORT_FACTS_END; item < REPORT_ITEMS; item++) {
         count += report_rows[item].list == STATS_LIST_MAIN;
     }
-    assert_int_equal(count, 185);
+    assert_int_equal(count, 184);
 }
 
 /* The scope REPORT_FACTS fetches only the main list, and would call any other fact absent. So no

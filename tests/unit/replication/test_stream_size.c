@@ -210,34 +210,6 @@ static void follower_ignores_a_probe_of_another_stream_or_term(void **state)
     assert_int_equal(ack.probe, 77);
 }
 
-static bool test_finds_loss(void)
-{
-    pair.leader.context.now_ns = pair.now_ns;
-    stream_out_test_path(&pair.out, &pair.leader.context);
-    assert_true(pair.out.path_test.is_running);
-    assert_in_range(stream_out_deadline_ns(&pair.out), 0, pair.now_ns);
-    pair_run(&pair, 2 * PATH_PAIRS_MAX, PATH_PROBE_MIN_NS);
-    assert_false(pair.out.path_test.is_running);
-    return pair.out.path_test.is_lossy;
-}
-
-/* The numbers of the probes wrap several times. */
-static void idle_stream_finds_a_path_that_carries_only_small_frames(void **state)
-{
-    (void)state;
-    (void)replicate(1);
-    for (uint32_t round = 0; round < 100; round++) {
-        pair.path_bytes_max = round % 2 == 0 ? 1024 : ENTRY_FRAME_BYTES_MIN - 1;
-        assert_true(test_finds_loss());
-        pair.path_bytes_max = ENTRY_FRAME_BYTES_MIN;
-        uint64_t probes = pair.leader.counters.probes_sent;
-        assert_false(test_finds_loss());
-        assert_int_equal(pair.leader.counters.probes_sent, probes + 2);
-    }
-    pair.path_bytes_max = 1; /* A follower that gets nothing has another fault. */
-    assert_false(test_finds_loss());
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,8 +233,6 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(follower_ignores_a_probe_of_another_stream_or_term, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(idle_stream_finds_a_path_that_carries_only_small_frames,
-                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -221,31 +221,6 @@ static void repairs_do_not_pass_for_late_frames(void **state)
     assert_true(window_is_paced(&pair.out.flight.window));
 }
 
-static void repair_beside(struct pair_side *released)
-{
-    released->context.numbers_frames = false;
-    begin(6, RECORD_BYTES_MAX);
-    const uint32_t lost = send_and_lose(2);
-    pair_run(&pair, 20, 100 * NS_PER_US);
-    pair_assert_same(&pair);
-    assert_false(pair.out.flight.has_echo);
-    assert_int_equal(pair.in.reordering.peak_ns, 0);
-    assert_int_equal(pair.leader.counters.fragments_repaired, lost);
-    assert_int_equal(pair.out.flight.window.bytes, STREAM_WINDOW_FIRST_BYTES);
-}
-
-static void follower_that_echoes_nothing_is_repaired(void **state)
-{
-    (void)state;
-    repair_beside(&pair.follower);
-}
-
-static void leader_that_numbers_nothing_gets_one_gap_at_a_time(void **state)
-{
-    (void)state;
-    repair_beside(&pair.leader);
-}
-
 static void lost_polls_do_not_close_the_window_for_good(void **state)
 {
     (void)state;
@@ -310,9 +285,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(polls_end_a_patience_that_exceeds_the_round_trip, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(repairs_do_not_pass_for_late_frames, setup, teardown),
-        cmocka_unit_test_setup_teardown(follower_that_echoes_nothing_is_repaired, setup, teardown),
-        cmocka_unit_test_setup_teardown(leader_that_numbers_nothing_gets_one_gap_at_a_time, setup,
-                                        teardown),
         cmocka_unit_test_setup_teardown(lost_polls_do_not_close_the_window_for_good, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(narrow_path_does_not_pass_for_congestion, setup, teardown),

@@ -195,7 +195,7 @@ static void small_requests_pass_a_batch_and_others_wait_for_its_end(void **state
 }
 
 /* The first request does not fit beside the portions of a batch, and the second one does. */
-static void send_two_older_requests_during_a_batch(struct batcher_fixture *f)
+static void send_two_plain_requests_during_a_batch(struct batcher_fixture *f)
 {
     send_fragments(f, 0, 0, FRAGMENTS);
     batcher_begin_iteration(&f->batcher);
@@ -210,10 +210,10 @@ static void send_two_older_requests_during_a_batch(struct batcher_fixture *f)
 }
 
 /* WIRE_GAP would make that client repeat both requests at once, for as long as the first waits. */
-static void request_of_an_older_client_waits_behind_its_held_one(void **state)
+static void plain_request_waits_behind_its_held_one(void **state)
 {
     struct batcher_fixture *f = *state;
-    send_two_older_requests_during_a_batch(f);
+    send_two_plain_requests_during_a_batch(f);
     assert_portions(f, PORTIONS);
     assert_reply(f, 0, WIRE_OK, 0);
     for (struct wire_frame frame; batcher_fixture_reply(f, &frame);) {
@@ -222,10 +222,10 @@ static void request_of_an_older_client_waits_behind_its_held_one(void **state)
     assert_int_equal(f->log.next_offset, 3);
 }
 
-static void request_of_an_older_client_is_answered_after_a_refusal_of_its_held_one(void **state)
+static void plain_request_is_answered_after_a_refusal_of_its_held_one(void **state)
 {
     struct batcher_fixture *f = *state;
-    send_two_older_requests_during_a_batch(f);
+    send_two_plain_requests_during_a_batch(f);
     assert_non_null(iterate(f));
     f->context.refuses_appends = true;
     assert_null(iterate(f));
@@ -331,11 +331,10 @@ int main(void)
                                         batcher_teardown),
         cmocka_unit_test_setup_teardown(small_requests_pass_a_batch_and_others_wait_for_its_end,
                                         setup, batcher_teardown),
-        cmocka_unit_test_setup_teardown(request_of_an_older_client_waits_behind_its_held_one, setup,
+        cmocka_unit_test_setup_teardown(plain_request_waits_behind_its_held_one, setup,
                                         batcher_teardown),
-        cmocka_unit_test_setup_teardown(
-            request_of_an_older_client_is_answered_after_a_refusal_of_its_held_one, setup,
-            batcher_teardown),
+        cmocka_unit_test_setup_teardown(plain_request_is_answered_after_a_refusal_of_its_held_one,
+                                        setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(conditional_batch_loses_against_a_record_that_passes_it,
                                         setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(batch_begins_only_after_an_entry_that_is_not_joined, setup,
