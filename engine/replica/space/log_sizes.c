@@ -26,11 +26,16 @@ raft_set replica_sizes_wanted(const struct replica *r)
     return wanted != 0 && raft_is_leader(r->raft) ? wanted : 0;
 }
 
+bool replica_peer_has_reported(const struct replica *r, uint32_t slot)
+{
+    return r->outs[slot].active && is_known(r, slot);
+}
+
 bool replica_peer_has_retention(const struct replica *r, uint32_t slot)
 {
     const struct stream_out *out = &r->outs[slot];
     const struct peer_report *report = replica_peer_report(r, out->peer);
-    return out->active && is_known(r, slot) && replica_peer_is_heard(r, out->peer) &&
+    return replica_peer_has_reported(r, slot) && replica_peer_is_heard(r, out->peer) &&
            report->file_retention_bytes == r->config.retention_bytes &&
            report->file_age_ns == r->config.retention_age_ns;
 }

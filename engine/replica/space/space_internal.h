@@ -47,6 +47,7 @@ struct hold {
 
 struct space_state {
     uint64_t retention_bytes;     /* replica_retention_in_force() in the last full iteration. */
+    bool awaits_retentions;       /* Likewise replica_awaits_retentions(). */
     uint64_t smallest_ring_bytes; /* Of the voters in step; 0: the size of one is unknown. */
     uint64_t hold_trim_position;  /* See replica_hold_trim(). */
     uint64_t yields_until_ns;     /* See replica_yield_for_room(). */
@@ -107,6 +108,8 @@ uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t slot);
 uint64_t replica_largest_peer_segment(const struct replica *r);
 /* The first start that frees a segment of every log that begins at `position`, or NULL. */
 const struct log_start *replica_freeing_start(const struct replica *r, uint64_t position);
+/* Whether the incarnation that follows this leader at `slot` has reported. */
+bool replica_peer_has_reported(const struct replica *r, uint32_t slot);
 /* Whether the peer at `slot` runs, with the retention of this node's file. */
 bool replica_peer_has_retention(const struct replica *r, uint32_t slot);
 

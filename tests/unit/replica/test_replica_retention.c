@@ -88,17 +88,38 @@ static bool delay_reports(void *world, struct nic_address, struct nic_address, c
            w->now_ns < reports_arrive_ns;
 }
 
-static void raise_stores_the_longest_retention_of_the_voters(void **state)
+static void stored_cluster_is_trimmed_only_by_the_longest_retention_of_its_voters(void **state)
 {
     (void)state;
     for (uint32_t i = 0; i < 2 * WORLD_NODES; i++) {
         uint64_t retentions[WORLD_NODES] = {SHORT, SHORT, SHORT};
         const uint64_t longest = retentions[i / 2] = i % 2 * 3 * SHORT;
-        struct world *w = world_open_stored((struct stored_log){.level = LEVEL_RETENTION - 1});
+        struct world *w = world_open_stored(
+            (struct stored_log){.level = LEVEL_RETENTION - 1, .record_count = 40});
         world_restart_each(w, retentions);
         w->net.lose = delay_reports;
         w->net.context = w;
         assert_int_equal(in_force(w, REPORT_log_retention_in_force), longest);
+        assert_no_leader_trims(w);
+        world_close(w);
+    }
+}
+
+static void full_stored_log_is_busy_until_its_voters_have_reported_their_retentions(void **state)
+{
+    (void)state;
+    for (uint32_t agree = 0; agree < 2; agree++) {
+        struct world *w = world_open_stored(
+            (struct stored_log){.level = LEVEL_FIRST, .free_bytes = LOG_RESERVE_BYTES});
+        world_restart_each(w, (const uint64_t[]){SHORT, SHORT, agree * SHORT});
+        w->net.lose = delay_reports;
+        w->net.context = w;
+        const bool knows_at_once = world_wait_leader(w) == 2 && !agree;
+        world_run_by(w, 50, WORLD_MS);
+        assert_int_equal(fill_until(w, 1, knows_at_once ? WIRE_FULL : WIRE_BUSY), 0);
+        world_run_by(w, 1000, WORLD_MS);
+        assert_int_equal(status_of(w, 0).log_start_position > 0, agree);
+        assert_int_equal(fill(w, 1), agree);
         world_close(w);
     }
 }
@@ -129,7 +150,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(retention_is_adopted_when_all_voters_run_with_it),
         cmocka_unit_test(new_cluster_whose_files_differ_begins_with_the_longest_retention),
-        cmocka_unit_test(raise_stores_the_longest_retention_of_the_voters),
+        cmocka_unit_test(stored_cluster_is_trimmed_only_by_the_longest_retention_of_its_voters),
+        cmocka_unit_test(full_stored_log_is_busy_until_its_voters_have_reported_their_retentions),
         cmocka_unit_test(raise_keeps_the_retention_without_a_lost_voter_and_stores_no_age),
         cmocka_unit_test(raise_keeps_the_retention_that_the_log_has),
     };
