@@ -5,6 +5,7 @@ A patch begins with a sentence that states the bug, and with one or more of thes
 
     Found by: sim [FAULT]...   the simulator, by another check than an assertion in the patched file
     Found by: test NAME        this test of Meson
+    Found by: sanitized NAME   the same, in a build with AddressSanitizer
     Found by: rig              the power cuts of tests/crash, within three runs
 
 Only a search without a FAULT draws focused worlds.
@@ -30,6 +31,10 @@ RIG_FOLDER = "tests/crash"
 RIG_TEST = "Alone.test_one_node_on_a_file_keeps_what_it_acknowledged"
 RIG_RUNS = 3
 RIG_TARGETS = ["thole", *(f"{RIG_FOLDER}/crash_{one}" for one in ["recorder", "replay", "writer"])]
+FINDER = re.compile(r"sim( --\S+)*|(test|sanitized) \S+|rig")
+# Without debug information and link-time optimization a patch builds much faster.
+PLAIN = ["-Dc_args=-O2"]
+SANITIZED = ["-Db_sanitize=address", "-Db_lundef=false"]
 SKIPPED = 77
 WORKERS = len(os.sched_getaffinity(0))
 
@@ -65,7 +70,7 @@ def searches_of(patch):
     text = patch.read_text(encoding="utf-8")
     lines = re.findall(r"^Found by: *(.*?)\s*$", text, re.M)
     file = re.search(r"^\+\+\+ b/(\S+)", text, re.M)
-    if not (file and lines and all(re.fullmatch(r"sim( --\S+)*|test \S+|rig", x) for x in lines)):
+    if not (file and lines and all(FINDER.fullmatch(line) for line in lines)):
         sys.exit(f"mutants: {patch} needs a diff, and lines `Found by:` as --help shows them")
     return [Search(patch, file[1], line.split()[0], line.split()[1:]) for line in lines]
 
@@ -73,15 +78,14 @@ def searches_of(patch):
 class Copy:
     """A copy of the tree with its build."""
 
-    def __init__(self, source, scratch):
+    def __init__(self, source: pathlib.Path, scratch: pathlib.Path, options: list[str]) -> None:
         self.scratch = scratch
         self.tree = scratch / "tree"
         self.folder = scratch / "build"
-        self.tree.mkdir()
+        self.tree.mkdir(parents=True)
         must(["cp", "-a", *(source / name for name in TREE), self.tree])
-        # Without debug information and link-time optimization a patch builds much faster.
-        must(["meson", "setup", self.folder, self.tree, "--buildtype=plain", "-Dc_args=-O2",
-              "-Dtests=true"])
+        must(["meson", "setup", self.folder, self.tree, "--buildtype=plain", "-Dtests=true",
+              *options])
         self.tests = {one["name"]: one for one in self.introspect("tests")}
         self.targets = {one["id"]: os.path.relpath(one["filename"][0], self.folder)
                         for one in self.introspect("targets")}
@@ -196,10 +200,13 @@ def find_all(source, searches, seed_count):
     def those_of(finder):
         return [search for search in searches if search.finder == finder]
     with tempfile.TemporaryDirectory(prefix="mutants-") as scratch:
-        copy = Copy(source, pathlib.Path(scratch).resolve())
+        folder = pathlib.Path(scratch).resolve()
+        copy = Copy(source, folder / "plain", PLAIN)
         yield from find_by_sim(copy, those_of("sim"), seed_count)
         yield from find_by_tests(copy, those_of("test"))
         yield from find_by_rig(copy, those_of("rig"))
+        if sanitized := those_of("sanitized"):
+            yield from find_by_tests(Copy(source, folder / "sanitized", SANITIZED), sanitized)
 
 
 def parse(names):
