@@ -16,8 +16,8 @@ static_assert(KEY_SECRET_BYTES == CRYPTO_KEY_BYTES, "a secret is Noise's psk");
 static_assert(SEAL_RENEW_FRAMES <= UINT32_MAX / SEAL_END_FACTOR, "a counter never wraps");
 static_assert(SEAL_RENEW_FRAMES <= 350000000000 / FRAME_BYTES_MAX,
               "libsodium advises at most 350 GB for a key of AES-GCM");
-static_assert(SEAL_RENEW_FRAMES >= (1u << 27) / SEAL_END_FACTOR,
-              "a client of 0.3.0 begins to renew only after 2^26 replies");
+static_assert(SEAL_RENEW_FRAMES >= (1u << 26) / SEAL_END_FACTOR,
+              "a client of 0.9.0 begins to renew only after 2^25 replies");
 
 static const struct seal *to_const_seal(const struct nic *nic)
 {

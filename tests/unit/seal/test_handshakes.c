@@ -136,7 +136,7 @@ static void channels_are_renewed_without_loss_and_end_when_they_are_not(void **s
     for (uint32_t i = 0; i < 100; i++) {
         arrived += exchange(node, client, WIRE_READ_REPLY);
     }
-    assert_in_range(arrived, 2 * 8 + 1, 4 * 8); /* A client of 0.3.0 renews twice as late. */
+    assert_in_range(arrived, 2 * 8 + 1, 4 * 8);
     assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
     send_frame(client, node, WIRE_STATUS);
     struct datagram late = take(WIRE_STATUS);
