@@ -60,7 +60,8 @@ PARTS = {
     "ci": Part(
         "unit tests and fuzz inputs under sanitizers; in the shipped build slower cases of real "
         "processes, the budgets of instructions, and the simulated bounds of latency",
-        {SHIPPED: ["ci", "shipped"], ASAN: ["unit", "hashes"]}, ("default", "lint"), minutes=30),
+        {SHIPPED: ["ci", "shipped"], ASAN: ["unit", "hashes", "overflows"]}, ("default", "lint"),
+        minutes=30),
     "all": Part(
         "the same as --all", {},
         ("ci", "commands", "faults", "network", "measure", "key_cost", "compat", "tools", "peers",

@@ -1,8 +1,11 @@
-/* test_base_overflows.c: the overflows that a build with AddressSanitizer must see. Other builds do
- * not have this test. */
+/* test_base_overflows.c: the overflows that a build with AddressSanitizer must see. */
 #include "engine/base/mem_gaps.h"
 
 #include "tests/support/cmocka.h"
+
+/* Only a program with the sanitizer has this function. */
+/* NOLINTNEXTLINE(readability-identifier-naming) */
+[[gnu::weak]] void *__asan_region_is_poisoned(void *start, size_t bytes);
 
 static alignas(PAGE_BYTES) uint8_t region[4 * PAGE_BYTES + MEM_GAPS_BYTES];
 
@@ -72,7 +75,7 @@ static void memory_without_room_for_gaps_asserts(void **state)
 /* Without -fstrict-flex-arrays=3 the compiler assumes no bound, and so checks no index. */
 static void last_array_of_a_struct_has_a_bound(void **state)
 {
-    const struct {
+    [[maybe_unused]] const struct {
         uint32_t count;
         uint8_t last[1];
     } *unknown = *state;
@@ -81,6 +84,10 @@ static void last_array_of_a_struct_has_a_bound(void **state)
 
 int main(void)
 {
+    if (__asan_region_is_poisoned == nullptr) {
+        puts("skipped: this build has no AddressSanitizer");
+        return 77;
+    }
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sanitizer_sees_an_overflow_in_a_mapped_region),
         cmocka_unit_test(sanitizer_sees_an_overflow_in_a_nested_region),
