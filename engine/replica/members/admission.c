@@ -161,3 +161,14 @@ uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *addr
                   r->context.now_ns - heard->heard_ns <= 2 * r->config.election_max_ns;
     return is_due && !replica_is_address_of(r, heard->node, heard->address) ? heard->node : 0;
 }
+
+raft_set replica_restarts_wanted(const struct replica *r)
+{
+    raft_set wanted = 0;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint8_t peer = r->context.peers[i].id;
+        bool is_new = r->members->reports[peer].incarnation < r->members->peer_incarnations[peer];
+        wanted |= UNLIKELY(is_new) && replica_peer_is_heard(r, peer) ? set_of(peer) : 0;
+    }
+    return wanted;
+}

@@ -60,6 +60,8 @@ raft_set replica_other_stores(const struct replica *r);
 raft_set replica_lost_stores(const struct replica *r);
 /* The peer whose id a frame from an unknown address recently had, and that address; 0: none. */
 uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *address);
+/* The peers that this node hears, and whose present incarnation has not reported. */
+raft_set replica_restarts_wanted(const struct replica *r);
 
 /* reports.c */
 
@@ -91,8 +93,6 @@ uint32_t replica_peer_level(const struct replica *r, uint8_t peer);
 raft_set replica_require_reports(struct replica *r, raft_set peers);
 /* The peers to query for that, or for the cluster's first entry. */
 raft_set replica_renewals_wanted(const struct replica *r);
-/* The peers that this node hears, and whose present incarnation has not reported. */
-raft_set replica_restarts_wanted(const struct replica *r);
 /* The leader that this node follows, unless it has reported since that time. */
 raft_set replica_leader_wanted(const struct replica *r, uint64_t since_ns);
 /* Query the `wanted` peers if the deadline below has come. Returns the number of frames. */

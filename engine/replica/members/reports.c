@@ -61,17 +61,6 @@ raft_set replica_renewals_wanted(const struct replica *r)
     return is_required || is_founding ? stale_peers(r) : 0;
 }
 
-raft_set replica_restarts_wanted(const struct replica *r)
-{
-    raft_set wanted = 0;
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        uint8_t peer = r->context.peers[i].id;
-        bool is_new = r->members->reports[peer].incarnation < r->members->peer_incarnations[peer];
-        wanted |= UNLIKELY(is_new) && replica_peer_is_heard(r, peer) ? set_of(peer) : 0;
-    }
-    return wanted;
-}
-
 raft_set replica_too_old_peers(const struct replica *r)
 {
     return r->members->queries.too_old;
