@@ -14,6 +14,7 @@ from stored import Stored, payload
 
 LOW_LEVELS = range(1, released.LEVEL_SERVED)
 NEW_NODE = 6  # No kept log knows this id.
+LAST_TO_LEAD = {"election": "4s-5s"}
 
 
 class Low(Stored):
@@ -118,6 +119,17 @@ class Evicted(Untrimmed):
         self.assert_records(made, [(last, b"last")], "--from", last, "--node", 3)
         self.assert_holds(self.objects("sessions", "-c", made.path)[0]["sessions"],
                           self.told["sessions"][0]["sessions"])
+
+    def test_the_raise_deletes_no_record_by_the_leaders_file_or_by_an_age(self):
+        made = self.copy(retention_age="7d")
+        made.write(made[1].path, made.nodes, storage={"retention": "256KiB"}, raft=changing.HASTY)
+        for node in made.nodes[1:]:
+            made.write(node.path, made.nodes, raft=LAST_TO_LEAD)
+        made.start()
+        self.assertEqual(self.wait_raised(made)["leader"], 1)
+        for _ in range(3):  # A leader trims as it appends.
+            self.assert_has_all_features(made)
+        self.assert_records(made, self.records, "--count", len(self.records))
 
 
 @harness.part("compat")
@@ -237,6 +249,7 @@ class Command(Filled, Untrimmed):
 
         made = self.serve_by_0_9_0()
         self.assertIs(made.status()["upgrade_due"], True)
+        self.assertIs(self.objects("leader", "show", "-c", made.path)[0]["available"], True)
         self.assert_exit(made.command("upgrade"), 2, "--yes")
         self.assert_exit(on_a_terminal(b"n\n"), 1)
         self.assertEqual(made.status()["level"], 1)
