@@ -16,7 +16,6 @@ struct fixed_layout {
     uint64_t voters;
     uint64_t outgoing;
     uint64_t learners;
-    /* Version 0.1.0 reads these two as one number of 64 bits, and refuses one above NODES_MAX. */
     uint32_t member_count;
     uint32_t level; /* 0: LEVEL_FIRST. */
     struct member_layout members[NODES_MAX];

@@ -438,6 +438,7 @@ void replicated_discard(struct replicated_state *replicated, uint64_t index)
         replicated->wanted_start = *next;
     }
 }
+
 uint64_t replicated_last_trim_position(const struct replicated_state *replicated)
 {
     uint64_t position = replicated->trimmed_position;

@@ -69,6 +69,7 @@ static bool level_is_rising(const struct replica *r)
            (replicated_last_level(&r->replicated) >= LEVEL_SERVED ||
             batcher_has_space(&r->batcher, &r->context));
 }
+
 void replica_list_sessions(struct replica *r,
                            const struct wire_frame *frame,
                            struct nic_address from)
