@@ -28,7 +28,7 @@ view_step examine_members;
 
 view_step examine_election;  /* Give one that is in progress time to end. */
 view_step examine_facts;     /* The reports of the nodes that answer. */
-view_step examine_versions;  /* Of their programs. That takes their whole reports. */
+view_step examine_versions;  /* That takes the whole report of each process once. */
 view_step examine_leader;    /* Give it time to hear new nodes and to commit its first entries. */
 view_step examine_names;     /* Of sessions. */
 view_step examine_readers;   /* Their positions. */

@@ -15,6 +15,13 @@ struct cluster_view;
 /* Returns true if it need not be called again. The next step begins when its asks have ended. */
 typedef bool view_step(struct cluster_view *view);
 
+/* The version of a node's process. It lasts from one plan to the next. */
+struct known_version {
+    uint64_t store;
+    uint64_t incarnation;
+    char text[STATS_TEXT_MAX + 1]; /* "": none is known. */
+};
+
 /* What the steps keep about one node between their calls. */
 struct view_notes {
     struct wire_frame frame;
@@ -23,6 +30,7 @@ struct view_notes {
     uint64_t durable_index;
     struct lag_trend trend;
     struct report report;
+    struct known_version version;
     uint64_t pages; /* That it had written. */
     int probe_fd;
 };

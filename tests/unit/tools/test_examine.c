@@ -14,6 +14,7 @@
 
 static struct cluster_view view;
 static uint64_t first_commit_ns;
+static uint32_t whole_reports;
 
 typeof(ask_report) answer_at_once __asm__("__wrap_ask_report");
 
@@ -25,7 +26,11 @@ void answer_at_once(struct ask *ask,
 {
     (void)ask;
     (void)target;
-    (void)scope;
+    if (scope == REPORT_ALL) {
+        whole_reports++;
+        report_set_text(report, REPORT_program_version, "0.9.0");
+        return;
+    }
     assert_ptr_equal(report, &view.answers[LEADER_SLOT].report);
     report_set(report, REPORT_commit_inherited, view.resume_ns < first_commit_ns);
 }
@@ -98,6 +103,30 @@ static void check_waits_until_a_new_leader_lists_its_readers(void **state)
     assert_true(view.health.found[FINDING_lists_missing]);
 }
 
+/* Returns how many whole reports one more examination of these nodes requests. */
+static uint32_t examine_versions_of(const struct world *w)
+{
+    memcpy(view.answers, w->answers, sizeof view.answers);
+    whole_reports = 0;
+    for (view.round = 0; !examine_versions(&view); view.round++) {
+    }
+    for (uint32_t i = 0; i < w->config.node_count; i++) {
+        assert_string_equal(view.answers[i].version, "0.9.0");
+    }
+    return whole_reports;
+}
+
+static void view_asks_each_process_for_its_version_once(void **)
+{
+    struct world w = sound();
+    view_init(&view, &w.config, nullptr);
+    assert_int_equal(examine_versions_of(&w), 3);
+    assert_int_equal(examine_versions_of(&w), 0);
+    w.answers[0].incarnation++;
+    w.answers[2].store++;
+    assert_int_equal(examine_versions_of(&w), 2);
+}
+
 /* Node 1 has listed these members. The last round of the step copies them into the view. */
 static void accept_members(uint64_t index, raft_set learners)
 {
@@ -143,6 +172,7 @@ int main(void)
         cmocka_unit_test(check_waits_only_until_the_leader_has_committed),
         cmocka_unit_test(check_reports_a_leader_that_does_not_commit_in_time),
         cmocka_unit_test(check_waits_until_a_new_leader_lists_its_readers),
+        cmocka_unit_test(view_asks_each_process_for_its_version_once),
         cmocka_unit_test(view_forgets_a_learner_that_a_sole_founder_has_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
