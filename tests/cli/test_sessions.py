@@ -323,11 +323,11 @@ class Versions(Commands):
         return cluster
 
     def test_check_and_status_name_nodes_before_0_9_0(self):
-        for version, level, word in (b"0.8.0", 6, "0.9.0"), (b"0.4.0", 5, "0.4.0"):
+        for version, level in (b"0.8.0", 6), (b"0.4.0", 5):
             cluster = self.cluster(version, level, known=level)
             done = self.run_with(cluster, command="check")
             self.assert_exit(done, 1)
-            self.assertIn(word, done.stdout)
+            self.assertIn("0.9.0", done.stdout)
             found = json.loads(self.run_with(cluster, "--json", command="status").stdout)
             self.assertEqual([one["name"] for one in found["findings"]], ["version_too_old"])
 

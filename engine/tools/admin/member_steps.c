@@ -21,7 +21,8 @@ static uint64_t waited_ns(struct member_steps *steps)
     return cluster_waited_ns(steps->cluster);
 }
 
-/* The checks of a change assume the rules of LEVEL_SERVED, so wait for that level. */
+/* The checks of a change need the retention in the log. They do not wait for LEVEL_SERVED, because
+ * a member's small log may be what prevents the raise. */
 static bool get_members(struct cluster_view *cluster, uint8_t leader, void *context)
 {
     const struct member_steps *steps = context;
@@ -31,7 +32,7 @@ static bool get_members(struct cluster_view *cluster, uint8_t leader, void *cont
     }
     ask_members(cluster->asks, cluster_target(cluster, leader, STEP_QUERY_NS), steps->node, view);
     return cluster_await(cluster) && view->reply.leader == leader && view->reply.bootstrapped &&
-           view->reply.level >= LEVEL_SERVED;
+           view->reply.level >= LEVEL_RETENTION;
 }
 
 bool member_find_leader(struct member_steps *steps)

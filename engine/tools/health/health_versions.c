@@ -10,32 +10,23 @@
 /* The oldest program that works with this one. It also serves the levels below LEVEL_SERVED. */
 #define OLDEST_VERSION "0.9.0"
 
-static bool lacks_served_level(const struct node_answer *answer)
-{
-    uint32_t known = answer_level(answer, REPORT_level_known);
-    return answer_is_of_member(answer) && known != 0 && known < LEVEL_SERVED;
-}
-
+/* The earliest programs report no version, but the newest level that they know. */
 static bool is_too_old(const struct node_answer *answer)
 {
-    return answer_is_of_member(answer) && answer->version[0] != '\0' &&
-           strverscmp(answer->version, OLDEST_VERSION) < 0;
+    uint32_t known = answer_level(answer, REPORT_level_known);
+    return answer_is_of_member(answer) &&
+           ((known != 0 && known < LEVEL_SERVED) ||
+            (answer->version[0] != '\0' && strverscmp(answer->version, OLDEST_VERSION) < 0));
 }
 
 void health_note_versions(struct health *health, const struct health_nodes *nodes)
 {
     char names[HEALTH_NAMES_BYTES];
-    raft_set cannot_follow = answers_select(nodes->config, nodes->answers, lacks_served_level);
     raft_set too_old = answers_select(nodes->config, nodes->answers, is_too_old);
-    if (cannot_follow != 0) {
-        health_add(health, FINDING_version_too_old,
-                   "the version on %s is 0.4.0 or earlier, and does not work with this one: stop "
-                   "all nodes, and start them with this version",
-                   health_name_nodes(cannot_follow, names));
-    } else if (too_old != 0) {
+    if (too_old != 0) {
         health_add(health, FINDING_version_too_old,
                    "the version on %s is older than " OLDEST_VERSION ", the oldest that works with "
-                   "this one: install this version there, and restart one node at a time",
+                   "this one: stop all nodes, and start them with this version",
                    health_name_nodes(too_old, names));
     }
 }

@@ -298,6 +298,9 @@ static void session_names_are_a_warning_when_they_run_out(void **state)
     health_line(&w.health, line);
     assert_non_null(strstr(line, "the log of node 3 is 91 % full"));
     assert_non_null(strstr(line, "8000 of 10000 session names"));
+    set_fact(&w.answers[1], REPORT_level, LEVEL_FIRST);
+    judge(&w);
+    assert_false(w.health.found[FINDING_session_names_scarce]);
 }
 
 static void leader_that_does_not_answer_does_not_count(void **state)
@@ -449,23 +452,21 @@ static void node_of_a_version_before_0_9_0_is_the_first_failure(void **)
     static const struct {
         const char *version;
         uint32_t level_known;
-        const char *remedy; /* Null: the node is new enough. */
+        bool is_too_old;
     } rows[] = {
-        {"", 1, "stop all"},      {"0.4.0", 5, "stop all"}, {"0.5.0", 6, "one node"},
-        {"0.8.0", 6, "one node"}, {"0.9.0", 6, nullptr},    {"0.10.0", 6, nullptr},
-        {"1.0.0", 7, nullptr},    {"", 6, nullptr},
+        {"", 1, true},       {"0.4.0", 5, true},   {"0.5.0", 6, true},  {"0.8.0", 6, true},
+        {"0.9.0", 6, false}, {"0.10.0", 6, false}, {"1.0.0", 7, false}, {"", 6, false},
     };
     for (uint32_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct world w = sound();
         set_program(&w.answers[2], rows[i].version, rows[i].level_known);
         judge(&w);
-        assert_int_equal(w.health.healthy, rows[i].remedy == nullptr);
+        assert_int_equal(w.health.healthy, !rows[i].is_too_old);
         w.answers[0].reachable = false;
         judge(&w);
         assert_int_equal(w.health.notes[0].finding,
-                         rows[i].remedy != nullptr ? FINDING_version_too_old : FINDING_node_silent);
-        assert_true(rows[i].remedy == nullptr ||
-                    (has_note(&w, rows[i].remedy) && has_note(&w, "node 3")));
+                         rows[i].is_too_old ? FINDING_version_too_old : FINDING_node_silent);
+        assert_true(!rows[i].is_too_old || (has_note(&w, "stop all") && has_note(&w, "node 3")));
     }
 }
 

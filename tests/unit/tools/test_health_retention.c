@@ -1,4 +1,5 @@
 /* test_health_retention.c: which differences of retentions and sizes would delete records. */
+#include "engine/base/level.h"
 #include "engine/raft/quorum.h"
 #include "engine/tools/health/health_retention.h"
 #include "tests/support/answers.h"
@@ -43,6 +44,11 @@ static void difference_is_named_with_what_the_shortest_retention_deletes(void **
     assert_non_null(strstr(text, "nodes 2, 4"));
     assert_non_null(strstr(text, "oldest 14"));
     assert_false(retention_differs(&survey, set_of(1) | set_of(3), text));
+    assert_null(strstr(text, "leads"));
+    answers[1].report.is_complete = true;
+    set_fact(&answers[1], REPORT_level, LEVEL_RETENTION - 1);
+    assert_true(retention_differs(&survey, survey.known, text));
+    assert_non_null(strstr(text, "leads"));
 }
 
 static void small_voter_forces_a_trim_only_with_a_retention_and_records_beyond_it(void **state)
