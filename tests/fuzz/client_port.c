@@ -1,80 +1,190 @@
 /* client_port.c: see client_port.h. */
 #include "tests/fuzz/client_port.h"
 
-#include "engine/base/assert.h"
+#include "engine/wire/layout.h"
+#include "tests/support/frames.h"
 
+#include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
+
+constexpr uint64_t TRAVEL_NS = 50'000;
+
+/* A full queue loses the frame. */
+static void put(struct port_queue *queue, struct port_frame frame)
+{
+    if (queue->count == PORT_FRAMES_MAX) {
+        return;
+    }
+    uint32_t at = queue->count++;
+    for (; at > 0 && queue->frames[at - 1].due_ns > frame.due_ns; at--) {
+        queue->frames[at] = queue->frames[at - 1];
+    }
+    uint8_t *data = malloc(frame.bytes);
+    ASSERT(data != nullptr);
+    frame.data = memcpy(data, frame.data, frame.bytes);
+    queue->frames[at] = frame;
+}
+
+static bool take(struct port_queue *queue, uint64_t now_ns, struct port_frame *frame)
+{
+    if (queue->count == 0 || queue->frames[0].due_ns > now_ns) {
+        return false;
+    }
+    *frame = queue->frames[0];
+    memmove(queue->frames, queue->frames + 1, --queue->count * sizeof *frame);
+    return true;
+}
+
+/* The trap that catches a frame of this kind, or nullptr. */
+static const struct trap *find_trap(struct port *port, uint8_t kind)
+{
+    for (struct trap *trap = port->traps; trap < port->traps + PORT_TRAPS; trap++) {
+        if (trap->count == 0 || (trap->kind != 0 && trap->kind != kind)) {
+            continue;
+        }
+        if (trap->skip == 0) {
+            trap->count--;
+            return trap;
+        }
+        trap->skip--;
+    }
+    return nullptr;
+}
+
+static void change(struct port *port, const struct trap *trap, const struct port_frame *frame)
+{
+    if (trap->at + trap->width_bytes <= frame->bytes) {
+        uint64_t number = 0;
+        memcpy(&number, frame->data + trap->at, trap->width_bytes);
+        number = trap->action == TRAP_ADD ? number + trap->value : trap->value;
+        memcpy(frame->data + trap->at, &number, trap->width_bytes);
+        frame_reseal(frame->data, frame->bytes);
+        port->has_forged = true;
+    }
+}
+
+static void carry(struct port *port, struct port_queue *queue, struct port_frame frame)
+{
+    if (frame.bytes > port->path_bytes) {
+        return;
+    }
+    const struct trap *trap = find_trap(port, frame.data[offsetof(struct header_layout, kind)]);
+    frame.due_ns = port->now_ns + TRAVEL_NS;
+    if (trap != nullptr) {
+        switch (trap->action) {
+        case TRAP_LOSE:
+            return;
+        case TRAP_REPEAT:
+            put(queue, frame);
+            [[fallthrough]];
+        case TRAP_DELAY:
+            frame.due_ns += trap->delay_ns;
+            break;
+        case TRAP_ADD:
+        case TRAP_SET:
+            if (queue == &port->to_client) {
+                change(port, trap, &frame);
+            }
+            break;
+        }
+    }
+    put(queue, frame);
+}
+
+/* ---- The client's side. ---- */
 
 static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
 {
-    struct port *port = (struct port *)(void *)nic;
-    uint32_t count = port->frame_count < frames_max ? port->frame_count : frames_max;
-    for (uint32_t i = 0; i < count; i++) {
-        /* At the end of its buffer: a read past the end finds another frame or none. */
-        frames[i] = (struct nic_frame){
-            .data = port->frames[i] + FRAME_BYTES_MAX - port->frame_bytes[i],
-            .bytes = port->frame_bytes[i],
-            .from = {.ipv4 = 0x0a000001u, .port = 7000},
-        };
+    struct port *port = (struct port *)nic;
+    struct port_frame frame;
+    uint32_t count = 0;
+    while (count < frames_max && take(&port->to_client, port->now_ns, &frame)) {
+        frames[count++] = (struct nic_frame){
+            .data = frame.data, .bytes = frame.bytes, .from = frame.node, .owner = frame.data};
     }
     return count;
 }
 
-static void rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
+static void rx_release(struct nic *, const struct nic_frame *frames, uint32_t count)
 {
-    struct port *port = (struct port *)(void *)nic;
-    (void)frames;
-    ASSERT(count == port->frame_count);
-    port->frame_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        free(frames[i].owner);
+    }
 }
 
-/* A node must accept every frame of a client, or refuse it only for a number out of range. */
 static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
 {
-    struct port *port = (struct port *)(void *)nic;
+    struct port *port = (struct port *)nic;
+    port->sent_count += count;
     for (uint32_t i = 0; i < count; i++) {
-        uint8_t bytes[FRAME_BYTES_MAX];
-        uint32_t frame_bytes = sends[i].head_bytes + sends[i].body_bytes;
-        ASSERT(frame_bytes <= nic->frame_bytes_max);
-        memcpy(bytes, sends[i].head, sends[i].head_bytes);
-        if (sends[i].body_bytes > 0) {
-            memcpy(bytes + sends[i].head_bytes, sends[i].body, sends[i].body_bytes);
+        const struct nic_send *send = &sends[i];
+        uint8_t data[FRAME_BYTES_USUAL];
+        ASSERT(send->head_bytes + send->body_bytes <= sizeof data);
+        ASSERT(send->to.port != 0);
+        if (port->to_nodes.count == PORT_FRAMES_MAX) {
+            nic->tx_refused = nic_frames_between(i, count);
+            return i;
         }
-        uint8_t node = bytes[9];
-        ASSERT(node >= 1);
-        ASSERT(sends[i].to.port != 0);
-        ASSERT(port->learns_nodes || node == (sends[i].to.ipv4 & 0xff));
-        const struct wire_self self = {.cluster = CLUSTER, .incarnation = 5, .node = node};
-        struct wire_counters counters = {0};
-        struct wire_frame frame;
-        enum wire_reason reason = wire_decode(&self, bytes, frame_bytes, &frame, &counters);
-        port->sent++;
-        if (reason == WIRE_DROP_bad_field) {
-            continue; /* An earlier reply raised a number to its limit. */
+        memcpy(data, send->head, send->head_bytes);
+        if (send->body_bytes > 0) {
+            memcpy(data + send->head_bytes, send->body, send->body_bytes);
         }
-        ASSERT(reason == WIRE_DROP_ok);
-        uint8_t kind = frame.header.kind;
-        frame.payload = NULL;
-        frame.header.to = node;
-        port->requests[kind][port->request_counts[kind]++ % FRAMES_KEPT] = frame;
-        port->id = frame.header.from_incarnation;
+        carry(port, &port->to_nodes,
+              (struct port_frame){data, send->head_bytes + send->body_bytes, send->to});
     }
     return count;
 }
 
-static int wait_fd(const struct nic *nic)
+void port_open(struct port *port, uint64_t now_ns)
 {
-    (void)nic;
-    return -1;
+    static const struct nic_ops ops = {
+        .rx_burst = rx_burst, .rx_release = rx_release, .tx_burst = tx_burst};
+    *port = (struct port){.nic = {.ops = &ops, .frame_bytes_max = FRAME_BYTES_USUAL},
+                          .now_ns = now_ns,
+                          .path_bytes = FRAME_BYTES_USUAL};
 }
 
-static void close_nic(struct nic *nic)
+void port_close(struct port *port)
 {
-    (void)nic;
+    struct port_frame frame;
+    while (take(&port->to_nodes, UINT64_MAX, &frame) ||
+           take(&port->to_client, UINT64_MAX, &frame)) {
+        free(frame.data);
+    }
 }
 
-const struct nic_ops port_ops = {.rx_burst = rx_burst,
-                                 .rx_release = rx_release,
-                                 .tx_burst = tx_burst,
-                                 .wait_fd = wait_fd,
-                                 .close = close_nic};
+/* ---- The nodes' side. ---- */
+
+bool port_receive(struct port *port, struct port_frame *frame)
+{
+    return take(&port->to_nodes, port->now_ns, frame);
+}
+
+void port_send(struct port *port, struct nic_address node, const struct wire_frame *frame)
+{
+    uint8_t data[FRAME_BYTES_MAX];
+    const uint32_t bytes = frame_write(frame, data);
+    memcpy(port->last_header, data, sizeof port->last_header);
+    carry(port, &port->to_client, (struct port_frame){data, bytes, node});
+}
+
+void port_forge(struct port *port, uint8_t *data, uint32_t bytes, bool imitates)
+{
+    if (imitates && bytes >= WIRE_HEADER_BYTES) {
+        const uint8_t kind = data[offsetof(struct header_layout, kind)];
+        memcpy(data, port->last_header, WIRE_HEADER_BYTES);
+        data[offsetof(struct header_layout, kind)] = kind;
+        frame_reseal(data, bytes);
+    }
+    if (bytes > 0) {
+        port->has_forged = true;
+        put(&port->to_client, (struct port_frame){data, bytes, {1, 1}, port->now_ns});
+    }
+}
+
+uint64_t port_due_ns(const struct port *port)
+{
+    return min_u64(port->to_nodes.count > 0 ? port->to_nodes.frames[0].due_ns : UINT64_MAX,
+                   port->to_client.count > 0 ? port->to_client.frames[0].due_ns : UINT64_MAX);
+}

@@ -1,61 +1,52 @@
-/* fuzz_client.c: any datagrams to two clients with requests of every kind in flight.
+/* fuzz_client.c: a program of the public library, whose network loses, delays and forges frames.
  *
- * One client is that of the public library, with a writer and its session, a read and a survey. The
- * other one requests a transfer of leadership. An input is a
- * program of one-byte operations: appends, reads, time, raw frames, and replies to the clients'
- * requests with the expected tokens, sessions and sequences, some of them changed.
+ * The first byte of an input chooses the settings. The rest are one-byte operations: calls of
+ * thole.h, time, traps for frames (client_port.h), and events in the cluster (client_nodes.h).
  *
- * For any input each record must complete once, in the order in which it was accepted; a read must
- * return each offset once; a step must send a bounded number of frames; and after the timeout no
- * request may be pending.
+ * For any input, each record has one outcome, in order. A reader returns each offset once. A poll
+ * sends a bounded number of frames. Every call ends in time, also if the nodes fall silent.
+ *
+ * While no frame is forged, all results must also agree with the log. A committed record is at its
+ * offset, a refused one is nowhere, and none is there twice. A reader returns the stored records.
+ * When the troubles have ended, an event loop that follows thole_timeout_ns() finishes all work,
+ * and the client can append again.
  */
-#include "engine/base/level.h"
 #include "engine/base/time/units.h"
-#include "engine/client/thole_internal.h"
-#include "tests/fuzz/checkpoint.h"
-#include "tests/fuzz/client_port.h"
+#include "engine/client/lock/lock.h"
+#include "engine/client/thole_embed.h"
+#include "tests/fuzz/client_nodes.h"
 #include "tests/fuzz/program.h"
-#include "tests/support/frames.h"
 
 #include <errno.h>
-#include <stddef.h>
 #include <string.h>
+#include <time.h>
 
-#define NODE_STORE       1000u
-#define NODE_INCARNATION 5u
-#define NODES            3u
-#define CLIENTS          2u
-#define LIBRARY          0u
-#define PLAIN            1u
-#define CLIENT_ID        77u /* Of client 0; client 1 has the next id. */
-#define RECORDS_MAX      64u
-#define OPERATIONS_MAX   256u
-#define FRAME_MAX        1472u
-#define TIMEOUT_NS       (2000 * NS_PER_MS)
-#define CURSOR_RECORDS   5u
-#define CURSOR_BYTES     (THOLE_RECORD_BYTES_MAX + 1000u)
-#define STEP_BIT         0x80u
-#define RAW_BIT          0x01u
-#define SESSION_NAME     "fuzz"
-/* Limit of frames in one step: all requests, each with as many fragments as a record may have, a
- * request of each kind to every node, and two for each received frame. */
-#define SENT_MAX (SESSION_REQUESTS_MAX * 48u + 4u * NODES + 2u * RX_BURST_MAX)
+constexpr uint32_t OPERATIONS_MAX = 48;
+constexpr uint32_t APPENDS_MAX = 4096;
+constexpr uint32_t READERS = 2;
+constexpr uint32_t REQUESTS = 2;
+constexpr uint32_t COPIED_RECORDS = 5;
+constexpr uint64_t BEGIN_NS = 1000 * NS_PER_MS;
+constexpr uint64_t TIMEOUT_NS = 5000 * NS_PER_MS;
+constexpr uint8_t RUN_BIT = 0x80;     /* The event loop runs a little after the operation. */
+constexpr uint32_t SENT_MAX = 1024;   /* Frames of one poll: the largest window, and some more. */
+constexpr uint32_t TURNS_MAX = 20000; /* Of the event loop, to finish all work. */
+static const char SESSION[] = "fuzz";
 
 enum operation {
-    OP_STEP,
-    OP_TIME,
+    OP_RUN,
+    OP_SLEEP,
     OP_APPEND,
+    OP_BATCH,
+    OP_WITHDRAW,
+    OP_REOPEN,
     OP_READ,
-    OP_SURVEY,
-    OP_SESSION,
-    OP_SEND,
+    OP_REQUEST,
+    OP_TRAP,
+    OP_FORGERY,
     OP_FRAME,
-    OP_REPEAT,
-    OP_REPLY,
-    OP_OPEN_REPLY,
-    OP_READ_REPLY,
-    OP_STATUS_REPLY,
-    OP_TRANSFER_REPLY,
+    OP_TROUBLE,
+    OP_EVENT,
     OP_COUNT
 };
 
@@ -63,560 +54,628 @@ int LLVMFuzzerInitialize(int *argc, char ***argv);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t max_size, unsigned int seed);
 
-struct client_world {
-    struct port ports[CLIENTS];
-    struct thole library;
-    struct client *plain;
-    struct mem mem;
-    uint64_t now_ns;
-    uint64_t random_id;
-    uint64_t completed_count; /* Completed appends of the library. */
-    bool reading;
-    uint64_t read_next;          /* The lowest offset that may follow. */
-    uint64_t read_count;         /* Every second read has no callback, ... */
-    struct thole_reader *reader; /* ... but this reader. */
-    struct thole_item items[CURSOR_RECORDS];
-    uint8_t data[CURSOR_BYTES];
-    struct survey survey;
+/* An accepted record. Its bytes are those of `words` from the index `content` on. */
+struct append {
+    uint32_t content;
+    uint32_t bytes;
+    uint64_t expected_offset;
+    uint64_t sequence; /* From its outcome. */
+    uint32_t batch;    /* The number of the first record of its call, and the tag. */
+    bool may_repeat;   /* An earlier record may have had its sequence number. */
+    bool is_refused;
 };
 
-struct program {
-    uint32_t client; /* The client that receives frames. */
-    uint8_t last[FRAME_BYTES_MAX];
-    uint32_t last_bytes;
+struct reading {
+    struct thole_reader *reader;
+    struct thole_range range;
+    uint64_t next_offset; /* 0: it has returned no record. */
+    uint64_t known_end;   /* The client had these records acknowledged when the reader opened. */
+    bool is_paused;
 };
 
-static struct checkpoint checkpoint;
-static struct client_world *world;
-static struct program program;
+struct asking {
+    struct thole_request *request;
+    struct thole_query query;
+};
 
-/* ---- Callbacks. ---- */
+static struct {
+    struct thole *client; /* nullptr between two inputs. */
+    struct thole_settings settings;
+    uint32_t append_count;
+    uint32_t outcome_count;
+    uint64_t acknowledged_end;
+    bool may_repeat;
+    bool uses_lock;
+    enum thole_reason last_reason;
+    struct reading readings[READERS];
+    struct asking askings[REQUESTS];
+    uint32_t trap_count;
+} program;
 
-static void on_completion(void *context, const struct thole_completion *completion)
+static struct port port;
+static struct append appends[APPENDS_MAX];
+static uint64_t words[APPENDS_MAX + NODES_REQUEST_BYTES_MAX / sizeof(uint64_t)];
+
+/* NOLINTBEGIN(readability-identifier-naming) */
+int __real_clock_gettime(clockid_t clock, struct timespec *now);
+int __wrap_clock_gettime(clockid_t clock, struct timespec *now);
+
+/* libFuzzer reads the clock between the inputs. */
+int __wrap_clock_gettime(clockid_t clock, struct timespec *now)
 {
-    (void)context;
-    ASSERT(completion->tag == world->completed_count);
-    world->completed_count++;
-    ASSERT(world->completed_count <= writer_accepted(world->library.writer));
-    ASSERT((completion->outcome == THOLE_COMMITTED) == (completion->reason == THOLE_NONE));
-    ASSERT(completion->outcome != THOLE_COMMITTED || completion->sequence != 0);
-}
-
-static bool on_record(void *context, const struct thole_record *record)
-{
-    (void)context;
-    ASSERT(world->reading || world->reader != NULL);
-    ASSERT(record->offset >= world->read_next);
-    ASSERT(record->bytes <= RECORD_BYTES_MAX);
-    world->read_next = record->offset + 1;
-    uint32_t sum = 0;
-    for (uint32_t i = 0; i < record->bytes; i++) {
-        sum += ((const uint8_t *)record->data)[i];
+    if (port.now_ns == 0) {
+        return __real_clock_gettime(clock, now);
     }
-    return sum % 16 != 15;
+    *now = (struct timespec){(time_t)(port.now_ns / NS_PER_SEC), (long)(port.now_ns % NS_PER_SEC)};
+    return 0;
+}
+/* NOLINTEND(readability-identifier-naming) */
+
+/* ---- Results. ---- */
+
+static void check_stored(const struct append *append, const struct thole_completion *done)
+{
+    const struct nodes_record *stored = nodes_record(done->offset);
+    ASSERT(stored->sequence == done->sequence);
+    if (!append->may_repeat) {
+        ASSERT(done->offset >= program.acknowledged_end);
+        ASSERT(append->expected_offset == THOLE_ANY_OFFSET ||
+               append->expected_offset == done->offset);
+        program.acknowledged_end = done->offset + 1;
+    }
+    const bool is_compared =
+        program.settings.repeats != THOLE_REPEATS_ACCEPT && done->offset >= nodes_start();
+    if (!append->may_repeat || is_compared) {
+        ASSERT(stored->bytes == append->bytes);
+        ASSERT(memcmp(stored->data, &words[append->content], append->bytes) == 0);
+    }
 }
 
-static void copy_records(void)
+static void on_completion(void *, const struct thole_completion *done)
 {
-    const struct thole_buffer buffer = {world->items, world->data, sizeof world->items[0],
-                                        CURSOR_RECORDS, CURSOR_BYTES};
-    int count = thole_reader_copy(world->reader, world->read_next, &buffer, THOLE_NO_POLL);
+    ASSERT(program.outcome_count < program.append_count);
+    struct append *append = &appends[program.outcome_count++];
+    const bool is_stored = done->outcome == THOLE_COMMITTED || done->outcome == THOLE_REPLICATED;
+    ASSERT(done->tag == append->batch);
+    ASSERT(is_stored == (done->reason == THOLE_NONE));
+    ASSERT(is_stored ? done->sequence != 0 : thole_error_text(program.client)[0] != '\0');
+    ASSERT(done->outcome != THOLE_REPLICATED || program.settings.ack == THOLE_ACK_EARLY);
+    append->sequence = done->sequence;
+    append->is_refused = done->outcome == THOLE_REFUSED;
+    program.last_reason = done->reason;
+    if (is_stored && !nodes_may_contradict() &&
+        (done->offset != THOLE_NO_OFFSET || !append->may_repeat)) {
+        check_stored(append, done);
+    }
+}
+
+/* The log has no content more often than the program has appended it without a refusal. */
+static void check_copies(void)
+{
+    static uint16_t allowed[APPENDS_MAX];
+    memset(allowed, 0, sizeof allowed);
+    for (uint32_t i = 0; i < program.append_count; i++) {
+        allowed[appends[i].content] += !appends[i].is_refused;
+    }
+    for (uint64_t offset = 0; offset < nodes_end(); offset++) {
+        const struct nodes_record *stored = nodes_record(offset);
+        uint64_t content;
+        if (stored->bytes >= sizeof content) {
+            memcpy(&content, stored->data, sizeof content);
+            ASSERT(content < APPENDS_MAX && allowed[content] > 0);
+            allowed[content]--;
+        }
+    }
+}
+
+static void check_item(struct reading *reading, const struct thole_item *item)
+{
+    const struct thole_range *range = &reading->range;
+    const bool names_first = range->from < THOLE_END && range->last == 0 && range->since_ns == 0;
+    ASSERT(reading->next_offset != 0 ? item->offset == reading->next_offset
+                                     : !names_first || item->offset == range->from);
+    ASSERT(item->bytes <= (range->large ? THOLE_LARGE_RECORD_BYTES_MAX : THOLE_RECORD_BYTES_MAX));
+    reading->next_offset = item->offset + 1;
+    if (nodes_may_contradict()) {
+        static uint8_t copy[THOLE_LARGE_RECORD_BYTES_MAX];
+        memcpy(copy, item->data, item->bytes); /* For the sanitizer. */
+        return;
+    }
+    const struct nodes_record *stored = nodes_record(item->offset);
+    ASSERT(item->bytes == stored->bytes && memcmp(item->data, stored->data, item->bytes) == 0);
+    ASSERT(item->session == stored->session && item->sequence == stored->sequence);
+    ASSERT(item->time_ns == stored->time_ns && item->continues == stored->continues);
+    ASSERT(item->time_ns >= range->since_ns);
+    ASSERT(item->time_ns < range->until_ns || range->until_ns == 0);
+}
+
+/* The first reader returns its records in place, and the other one copies them. */
+static int read_some(struct reading *reading)
+{
+    static struct thole_item items[COPIED_RECORDS];
+    static uint8_t data[THOLE_RECORD_BYTES_MAX];
+    const struct thole_buffer buffer = {items, data, sizeof items[0], COPIED_RECORDS, sizeof data};
+    const struct thole_item *first = items;
+    const int count =
+        reading == program.readings
+            ? thole_reader_next(reading->reader, &first, THOLE_NO_POLL)
+            : thole_reader_copy(reading->reader, reading->next_offset, &buffer, THOLE_NO_POLL);
     for (int i = 0; i < count; i++) {
-        const struct thole_item *item = &world->items[i];
-        (void)on_record(
-            NULL, &(struct thole_record){item->offset, .data = item->data, .bytes = item->bytes});
+        check_item(reading, &first[i]);
     }
-    if (count <= 0 && count != -EINPROGRESS) {
-        thole_reader_close(world->reader);
-        world->reader = NULL;
+    return count;
+}
+
+static void close_reading(struct reading *reading)
+{
+    thole_reader_close(reading->reader);
+    *reading = (struct reading){};
+}
+
+static void collect_records(struct reading *reading)
+{
+    int result;
+    while ((result = read_some(reading)) > 0) {
+    }
+    struct thole_bounds bounds = {.size = sizeof bounds};
+    if (!nodes_may_contradict() && !reading->range.stale &&
+        thole_reader_bounds(reading->reader, &bounds, THOLE_NO_POLL) == 0) {
+        ASSERT(bounds.end >= reading->known_end && bounds.end <= nodes_end());
+    }
+    if (result != -EINPROGRESS) {
+        ASSERT(result != -ESTALE || nodes_may_contradict());
+        close_reading(reading);
     }
 }
 
-static void step(void)
+static void collect_answer(struct asking *asking)
 {
-    struct thole *library = &world->library;
-    world->ports[LIBRARY].sent = 0;
-    world->ports[PLAIN].sent = 0;
-    (void)thole_step(library, world->now_ns);
-    (void)survey_poll(&world->survey, world->now_ns);
-    if (world->reader != NULL) {
-        copy_records();
+    struct thole_answer answer = {.size = sizeof answer};
+    const int result = thole_request_wait(asking->request, &answer, THOLE_NO_POLL);
+    if (result == 0 && !nodes_may_contradict()) {
+        const struct thole_query *query = &asking->query;
+        ASSERT(query->verb != THOLE_SET_POSITION || answer.value >= query->value);
+        ASSERT(query->verb != THOLE_REWIND_POSITION || answer.value <= query->value);
+        ASSERT(query->verb != THOLE_LOCK || answer.value % 2 == 1);
+        ASSERT(query->verb < THOLE_TRIM || answer.value <= nodes_start());
     }
-    (void)client_poll(world->plain, world->now_ns);
-    client_flush(world->plain);
-    ASSERT(world->ports[LIBRARY].sent <= SENT_MAX);
-    ASSERT(world->ports[PLAIN].sent <= SENT_MAX);
-    ASSERT(world->completed_count + writer_pending(library->writer) ==
-           writer_accepted(library->writer));
-    ASSERT(writer_pending(library->writer) == 0 || writer_is_stopped(library->writer) ||
-           writer_deadline_ns(library->writer) < UINT64_MAX);
+    if (result != -EINPROGRESS) {
+        thole_request_close(asking->request);
+        asking->request = nullptr;
+    }
+}
+
+/* ---- The event loop. ---- */
+
+static void poll_client(void)
+{
+    port.sent_count = 0;
+    const int result = thole_poll(program.client, 0);
+    ASSERT(result >= 0);
+    ASSERT(port.sent_count <= SENT_MAX);
+    ASSERT(program.outcome_count + thole_pending(program.client) == program.append_count);
+    for (uint32_t i = 0; i < READERS; i++) {
+        if (program.readings[i].reader != nullptr && !program.readings[i].is_paused) {
+            collect_records(&program.readings[i]);
+        }
+    }
+    for (uint32_t i = 0; i < REQUESTS; i++) {
+        if (program.askings[i].request != nullptr) {
+            collect_answer(&program.askings[i]);
+        }
+    }
+}
+
+/* Poll, and then wait for a frame or the client's timeout. Returns false if neither will come. */
+static bool turn(void)
+{
+    poll_client();
+    nodes_poll();
+    const int64_t timeout_ns = thole_timeout_ns(program.client);
+    const uint64_t due_ns = min_u64(
+        port_due_ns(&port), timeout_ns < 0 ? UINT64_MAX : port.now_ns + (uint64_t)timeout_ns);
+    if (due_ns != UINT64_MAX) {
+        port.now_ns = max_u64(due_ns, port.now_ns + 1000);
+    }
+    return due_ns != UINT64_MAX;
+}
+
+static void run(uint32_t turns)
+{
+    while (turns-- > 0 && turn()) {
+    }
+}
+
+/* Whether the program still waits for a result that must come. */
+static bool is_waiting(bool has_nodes)
+{
+    bool waits = thole_pending(program.client) > 0;
+    for (uint32_t i = 0; i < READERS; i++) {
+        const struct reading *reading = &program.readings[i];
+        const bool is_behind = reading->next_offset != 0 && reading->next_offset < nodes_end();
+        waits |= reading->reader != nullptr && (!has_nodes || !reading->range.follow || is_behind);
+    }
+    for (uint32_t i = 0; i < REQUESTS; i++) {
+        waits |= program.askings[i].request != nullptr;
+    }
+    return waits;
 }
 
 /* ---- Operations. ---- */
 
-static void frame_deliver(const uint8_t *data, uint32_t bytes)
+static uint64_t next_duration_ns(void)
 {
-    struct port *port = &world->ports[program.client];
-    if (port->frame_count == RX_BURST_MAX) {
-        step();
-    }
-    if (data != program.last) {
-        memcpy(program.last, data, bytes);
-    }
-    program.last_bytes = bytes;
-    port->frame_bytes[port->frame_count] = bytes;
-    memcpy(port->frames[port->frame_count++] + FRAME_BYTES_MAX - bytes, data, bytes);
+    const uint64_t choice = next_number(1);
+    return (20'000ull << 2 * (choice & 7)) * (1 + (choice >> 3)); /* Up to 10 s. */
 }
 
-static void reply_deliver(struct wire_frame *frame, const struct wire_frame *request)
+static uint32_t next_record_bytes(void)
 {
-    const struct port *port = &world->ports[program.client];
-    frame->header.from =
-        (uint8_t)(tweak(request->header.to == 0 ? 1 : request->header.to) & NODE_ID_MAX);
-    frame->header.cluster = CLUSTER;
-    frame->header.from_store = NODE_STORE;
-    frame->header.from_incarnation = NODE_INCARNATION;
-    frame->header.to_incarnation = tweak(port->id);
-    frame->header.token = tweak(request->header.token);
-    if (frame->header.kind == WIRE_SESSIONS_REPLY) {
-        frame->sessions_reply.leader = frame->header.from; /* Otherwise the frame is invalid. */
+    const uint64_t choice = next_number(1);
+    return (uint32_t)(choice < 0xa0 ? choice : (choice - 0x9f) * (choice < 0xe0 ? 100 : 1500));
+}
+
+/* Append records that are like these as one call. A single record is a batch only if `is_batch`. */
+static bool offer(const struct append *like, uint32_t count, bool is_batch)
+{
+    static struct thole_data records[APPENDS_MAX];
+    const uint32_t first = program.append_count;
+    const uint64_t offset = like->expected_offset;
+    if (count > APPENDS_MAX - first) {
+        return false;
     }
-    uint8_t bytes[FRAME_BYTES_MAX];
-    if (frame->header.kind == WIRE_READ_REPLY) {
-        /* The client takes records from such a reply only if the node has an old version. */
-        struct wire_frame version = {.header = frame->header,
-                                     .stats_reply = {.total = 1, .first = 1}};
-        version.header.kind = WIRE_STATS_REPLY;
-        frame_deliver(bytes, frame_write(&version, bytes));
-    }
-    frame_deliver(bytes, frame_write(frame, bytes));
-}
-
-/* The last request of this kind, sometimes an earlier one. */
-static const struct wire_frame *recent_request(enum wire_kind kind)
-{
-    const struct port *port = &world->ports[program.client];
-    uint32_t back = 1 + (uint32_t)tweak(0) % FRAMES_KEPT;
-    uint32_t count = port->request_counts[kind];
-    return &port->requests[kind][(count < back ? 0 : count - back) % FRAMES_KEPT];
-}
-
-static void operation_time(void)
-{
-    static const uint64_t units_ns[] = {
-        1000,           20000,          NS_PER_MS / 5,   NS_PER_MS,
-        10 * NS_PER_MS, 50 * NS_PER_MS, 150 * NS_PER_MS, 500 * NS_PER_MS};
-    uint64_t choice = next_number(1);
-    world->now_ns += units_ns[choice & 7] * (1 + (choice >> 3 & 7));
-    step();
-}
-
-static void operation_append(void)
-{
-    static uint8_t payload[RECORD_BYTES_MAX];
-    struct thole *library = &world->library;
-    uint64_t choice = next_number(1);
-    uint32_t count = 1 + (uint32_t)(choice & 15);
-    struct client_record records[16];
-    uint32_t bytes =
-        choice >= 0xf0 ? (uint32_t)next_number(2) % RECORD_BYTES_MAX : (uint32_t)next_number(1) / 4;
     for (uint32_t i = 0; i < count; i++) {
-        records[i] = (struct client_record){.payload = payload, .bytes = bytes};
+        appends[first + i] =
+            (struct append){.content = like->content + i,
+                            .bytes = like->bytes,
+                            .expected_offset = offset == THOLE_ANY_OFFSET ? offset : offset + i,
+                            .batch = first,
+                            .may_repeat = program.may_repeat};
+        records[i] = (struct thole_data){&words[like->content + i], like->bytes};
     }
-    uint64_t number = writer_accepted(library->writer);
-    uint64_t free_count = library->records_max - (number - library->done_head);
-    count = count < free_count ? count : (uint32_t)free_count;
-    uint32_t accepted = 0;
-    if (count > 0 && !writer_is_stopped(library->writer)) {
-        accepted = (choice & 0x40) == 0
-                       ? writer_append(library->writer, records, count)
-                       : writer_append_expecting(library->writer, records, count,
-                                                 tweak(number) % (CLIENT_OFFSET_MAX - 16));
+    struct thole *client = program.client;
+    const int result = is_batch ? thole_append_batch(client, records, count, offset, first)
+                       : offset == THOLE_ANY_OFFSET
+                           ? thole_append(client, records->data, records->bytes, first)
+                           : thole_append_at(client, records->data, records->bytes, offset, first);
+    program.append_count += result == 0 ? count : 0;
+    return result == 0;
+}
+
+static void operation_append(bool is_batch)
+{
+    const uint64_t choice = next_number(1);
+    const uint32_t count =
+        is_batch && choice >= 0xf8 ? THOLE_BATCH_RECORDS_MAX + 1 : 1 + choice % 16;
+    struct append like = {.bytes = next_record_bytes(), .expected_offset = THOLE_ANY_OFFSET};
+    if ((choice & 0x30) == 0x10) {
+        like.expected_offset = tweak(nodes_end() + thole_pending(program.client)) % INT32_MAX;
     }
-    for (uint32_t i = 0; i < accepted; i++) {
-        library->tags[(number + i) & library->mask] = number + i;
+    if (is_batch && count * record_body_bytes(like.bytes) > NODES_REQUEST_BYTES_MAX) {
+        like.bytes %= 128;
+    }
+    for (uint32_t calls = is_batch || like.bytes > 10000 ? 1 : count; calls > 0; calls--) {
+        like.content = program.append_count;
+        (void)offer(&like, is_batch ? count : 1, is_batch);
+        like.expected_offset += like.expected_offset != THOLE_ANY_OFFSET;
+    }
+}
+
+static void operation_withdraw(void)
+{
+    const uint32_t count = 1 + next_number(1) % 16;
+    program.append_count -= thole_withdraw(program.client, count) == 0 ? count : 0;
+}
+
+/* Open the session again, and perhaps repeat the latest calls under their numbers. */
+static void operation_reopen(void)
+{
+    const uint64_t choice = next_number(1);
+    const uint32_t end = program.append_count;
+    if (choice >= 0xf0) {
+        (void)thole_end_repeats(program.client);
+        return;
+    }
+    if (thole_reopen(program.client) != 0) {
+        return;
+    }
+    program.may_repeat = false;
+    const uint32_t back = min_u32(choice % 32, end);
+    uint32_t at = back > 0 ? appends[end - back].batch : end;
+    if (choice % 32 == 0 ||
+        thole_set_first(program.client, tweak(at < end ? appends[at].sequence : 1) % INT32_MAX)) {
+        return;
+    }
+    program.may_repeat = true;
+    if (choice >= 0xc0) {
+        thole_presume_repeats(program.client);
+    }
+    for (uint32_t count = 1; at + count <= end; count++) {
+        if (at + count == end || appends[at + count].batch != at) {
+            (void)offer(&appends[at], count, count > 1);
+            at += count;
+            count = 0;
+        }
     }
 }
 
 static void operation_read(void)
 {
-    uint64_t choice = next_number(1);
-    if (choice >= 0xf0) {
-        thole_read_stop(&world->library);
+    const uint64_t choice = next_number(1);
+    const uint64_t more = next_number(1);
+    struct reading *reading = &program.readings[choice % READERS];
+    if (more >= 0xf0) {
+        reading->is_paused = !reading->is_paused;
         return;
     }
-    struct thole_read read = {
-        .from = (choice & 3) == 0   ? THOLE_START
-                : (choice & 3) == 1 ? THOLE_END
-                                    : tweak(choice) % CLIENT_OFFSET_MAX,
-        .last = (choice & 4) != 0 ? tweak(10) : 0,
-        .count = (choice & 8) != 0 ? tweak(5) : 0,
-        .follow = (choice & 16) != 0,
-        .node = (choice & 64) != 0 ? (uint8_t)(next_number(1) % (NODES + 1)) : 0,
-        .on_record = on_record,
-    };
-    thole_reader_close(world->reader); /* A second one would lie outside of the checkpoint. */
-    world->reader = NULL;
-    if (world->read_count++ % 2 == 0) {
-        const struct thole_range range = {sizeof range,
-                                          read.from,
-                                          read.last,
-                                          read.count,
-                                          .node = read.node,
-                                          .follow = read.follow,
-                                          .stale = (choice & 32) != 0};
-        thole_read_stop(&world->library);
-        (void)thole_reader_open(&world->library, &range, &world->reader);
-        world->read_next = 0;
-    } else if (thole_read_begin(&world->library, &read) == 0) {
-        world->reading = true;
-        world->read_next = 0;
-    }
+    close_reading(reading);
+    reading->known_end = program.acknowledged_end;
+    reading->range =
+        (struct thole_range){.size = sizeof reading->range,
+                             .from = (choice & 2) == 0   ? THOLE_START
+                                     : (choice & 4) != 0 ? THOLE_END
+                                                         : tweak(nodes_end() / 2),
+                             .last = (more & 1) != 0 ? tweak(3) : 0,
+                             .count = (more & 2) != 0 ? tweak(5) : 0,
+                             .since_ns = (more & 0x14) == 0x14 ? BEGIN_NS + next_duration_ns() : 0,
+                             .until_ns = (more & 0x18) == 0x18 ? BEGIN_NS + next_duration_ns() : 0,
+                             .node = (uint32_t)(choice >> 6),
+                             .follow = (choice & 8) != 0,
+                             .large = (choice & 16) == 0,
+                             .stale = (choice & 32) != 0,
+                             .accept_trimmed = (more & 0x20) != 0};
+    (void)thole_reader_open(program.client, &reading->range, &reading->reader);
 }
 
-static void operation_session(void)
+static void operation_request(void)
 {
-    struct thole *library = &world->library;
-    uint64_t choice = next_number(1);
-    bool all_completed = library->done_head == writer_accepted(library->writer);
-    if (choice % 3 == 0 && all_completed) {
-        writer_reopen(library->writer, ++world->random_id);
-    } else if (choice % 3 == 1 && writer_state(library->writer) == WRITER_IDLE) {
-        writer_open(library->writer, world->now_ns);
-    } else if (choice % 3 == 2 && writer_state(library->writer) == WRITER_IDLE) {
-        writer_set_first(library->writer, 1 + next_number(1));
+    static const enum thole_verb verbs[] = {
+        THOLE_SET_POSITION, THOLE_GET_POSITION, THOLE_REWIND_POSITION, THOLE_FORGET_POSITION,
+        THOLE_LOCK,         THOLE_UNLOCK,       THOLE_CONNECT,         THOLE_END_SESSION,
+        THOLE_GET_STATUS,   THOLE_TRIM,         THOLE_FORCE_TRIM,      THOLE_TRIM_UP_TO_READERS};
+    static const char *const readers[NODES_READERS] = {"0", "1", "2"};
+    const uint64_t choice = next_number(1);
+    struct asking *asking = &program.askings[choice >> 7];
+    struct thole_query *query = &asking->query;
+    thole_request_close(asking->request);
+    *query = (struct thole_query){.size = sizeof *query,
+                                  .timeout_ns = TIMEOUT_NS,
+                                  .verb = verbs[choice % (sizeof verbs / sizeof verbs[0])]};
+    if (query->verb >= THOLE_GET_POSITION && query->verb <= THOLE_FORGET_POSITION) {
+        query->name = readers[next_number(1) % NODES_READERS];
+    } else if (query->verb == THOLE_END_SESSION || query->verb == THOLE_LOCK) {
+        query->name = SESSION;
     }
+    if (query->verb == THOLE_LOCK) {
+        query->value = THOLE_LEASE_MIN_NS * (1 + next_number(1) % 16);
+        program.uses_lock = true;
+    } else if (query->verb == THOLE_SET_POSITION || query->verb == THOLE_REWIND_POSITION ||
+               query->verb >= THOLE_TRIM) {
+        query->value = tweak(nodes_end() / 2);
+    }
+    (void)thole_request_begin(program.client, query, &asking->request);
 }
 
-/* The plain client requests a transfer of leadership. */
-static void operation_send(void)
+static struct trap *next_trap(uint32_t kind_count)
 {
-    uint64_t choice = next_number(1);
-    struct wire_frame frame = {
-        .header = {.kind = WIRE_TRANSFER, .token = client_new_token(world->plain)},
-        .transfer = {.to = (uint8_t)(choice % (NODES + 1))}};
-    (void)client_post(world->plain, &frame, (uint8_t)(next_number(1) % (NODES + 1)));
+    /* Forgeries use only the replies, which come first. */
+    static const uint8_t kinds[] = {
+        WIRE_REPLY,      WIRE_RECEIPT,        WIRE_READ_REPLY,     WIRE_OPEN_REPLY,
+        WIRE_READ_PROOF, WIRE_MEMBERS_REPLY,  WIRE_STATUS_REPLY,   WIRE_PATH_REPLY,
+        WIRE_TRIM_REPLY, WIRE_POSITION_REPLY, WIRE_SESSIONS_REPLY, 0,
+        WIRE_REQUEST,    WIRE_READ_RANGE,     WIRE_OPEN,           WIRE_READ};
+    struct trap *trap = &port.traps[program.trap_count++ % PORT_TRAPS];
+    *trap = (struct trap){.kind = kinds[next_number(1) % kind_count]};
+    const uint64_t choice = next_number(1);
+    trap->skip = (uint8_t)(choice % 16);
+    trap->count = (uint8_t)(1 + choice / 16 * (choice / 16));
+    return trap;
+}
+
+static void operation_trap(void)
+{
+    struct trap *trap = next_trap(16);
+    trap->action = (enum trap_action)(next_number(1) % TRAP_ADD);
+    trap->delay_ns = next_duration_ns();
+}
+
+static void operation_forgery(void)
+{
+    static const uint64_t limits[] = {0,          1,         2,         UINT16_MAX,
+                                      UINT32_MAX, INT32_MAX, INT64_MAX, INT64_MAX - 1};
+    struct trap *trap = next_trap(12);
+    const uint64_t choice = next_number(1);
+    const uint32_t number = (uint32_t)next_number(1);
+    trap->action = (choice & 4) == 0 ? TRAP_ADD : TRAP_SET;
+    trap->width_bytes = 8u >> choice % 4;
+    trap->at = (choice < 0xe0 ? WIRE_HEADER_BYTES : 0) + number * trap->width_bytes;
+    const uint64_t value = next_number(1);
+    trap->value = trap->action == TRAP_ADD ? (value & 1 ? ~(value / 2) : value / 2 + 1)
+                  : (choice & 8) == 0      ? value
+                                           : limits[value % 8];
 }
 
 static void operation_frame(void)
 {
-    uint8_t bytes[FRAME_BYTES_MAX];
-    uint64_t flags = next_number(1);
-    uint32_t count = next_bytes(bytes, (uint32_t)next_number(2) % FRAME_BYTES_MAX);
-    if (count >= WIRE_HEADER_BYTES && (flags & RAW_BIT) == 0) {
-        const struct port *port = &world->ports[program.client];
-        frame_reseal_identity(bytes, CLUSTER);
-        bytes[9] = 0;
-        memcpy(bytes + 48, &port->id, sizeof port->id);
-        memset(bytes + 56, 0, 8);
-        enum wire_kind kind = bytes[6] > WIRE_REQUEST && bytes[6] < KINDS_MAX
-                                  ? (enum wire_kind)(bytes[6] - 1)
-                                  : WIRE_REQUEST;
-        if ((flags & 2) == 0) {
-            memcpy(bytes + 64, &recent_request(kind)->header.token, 8);
+    uint8_t data[FRAME_BYTES_MAX];
+    const bool imitates = next_number(1) < 0xf0;
+    port_forge(&port, data, next_bytes(data, (uint32_t)next_number(2) % sizeof data), imitates);
+}
+
+static void operation_trouble(void)
+{
+    const uint64_t choice = next_number(1);
+    nodes_set_troubles(choice & 0x7f);
+    port.path_bytes = choice < 0x80 ? FRAME_BYTES_USUAL : ENTRY_FRAME_BYTES_MIN + 100;
+}
+
+static void operation_event(void)
+{
+    static const char *const sessions[] = {SESSION, LOCK_PREFIX "fuzz", LOCK_LEASE_PREFIX "fuzz"};
+    const uint64_t choice = next_number(1);
+    const uint8_t value = (uint8_t)next_number(1);
+    switch (choice % 6) {
+    case 0:
+        nodes_elect(value % (NODES_COUNT + 1));
+        break;
+    case 1:
+        nodes_restart(1 + value % NODES_COUNT, (value & 4) != 0);
+        break;
+    case 2:
+        nodes_trim(value);
+        break;
+    case 3:
+        nodes_append_others(value < 0xf0 ? value : 5000);
+        break;
+    case 4:
+        nodes_take_session(sessions[value % 3]);
+        break;
+    default:
+        if (value >= 0xc0) {
+            nodes_format();
         }
-        frame_reseal(bytes, count);
     }
-    frame_deliver(bytes, count);
-}
-
-static enum wire_status choose_status(void)
-{
-    uint64_t choice = next_number(1);
-    return choice < 0xa0 ? WIRE_OK : (enum wire_status)(choice % WIRE_STATUS_COUNT);
-}
-
-static void operation_reply(void)
-{
-    const struct wire_frame *request = recent_request(WIRE_REQUEST);
-    struct wire_frame frame = {.header = {.kind = WIRE_REPLY}};
-    frame.reply = (struct wire_reply){
-        .session = tweak(request->request.session),
-        .first_sequence = tweak(request->request.first_sequence) % CLIENT_OFFSET_MAX,
-        .first_offset = tweak(world->completed_count) % CLIENT_OFFSET_MAX,
-        .record_count = (uint32_t)tweak(request->request.record_count) % ENTRY_RECORDS_MAX,
-        .status = (uint8_t)choose_status(),
-        .leader = (uint8_t)(tweak(request->header.to) & NODE_ID_MAX),
-    };
-    frame.reply.record_count += frame.reply.record_count == 0;
-    if (frame.reply.status == WIRE_GAP || frame.reply.status == WIRE_CONDITION ||
-        frame.reply.status == WIRE_FENCED) {
-        frame.reply.detail = tweak(request->request.first_sequence) % CLIENT_OFFSET_MAX;
-    }
-    reply_deliver(&frame, request);
-}
-
-static void operation_open_reply(void)
-{
-    static const uint8_t statuses[] = {WIRE_OK, WIRE_BUSY, WIRE_FULL, WIRE_NOT_LEADER, WIRE_FENCED};
-    const struct wire_frame *open = recent_request(WIRE_OPEN);
-    uint64_t choice = next_number(1);
-    if (choice >= 0xf8) { /* After a refusal the client requests the list of sessions. */
-        struct wire_frame names = {.header = {.kind = WIRE_SESSIONS_REPLY}};
-        names.sessions_reply = (struct wire_sessions_reply){
-            .named = (uint32_t)choice % 2, .max = 1, .level = 1 + (choice >> 1) % 2, .leads = true};
-        reply_deliver(&names, open);
-        return;
-    }
-    struct wire_frame frame = {.header = {.kind = WIRE_OPEN_REPLY}};
-    struct wire_open_reply *reply = &frame.open_reply;
-    reply->status = choice < 0xc0 ? WIRE_OK : statuses[choice % sizeof statuses];
-    reply->leader = (uint8_t)(tweak(open->header.to) & NODE_ID_MAX);
-    if (reply->status == WIRE_OK || reply->status == WIRE_FENCED) {
-        reply->epoch = (uint32_t)tweak(open->open.epoch + 1);
-        reply->epoch += reply->epoch == 0;
-    }
-    if (reply->status == WIRE_OK) {
-        reply->session = 1 + tweak(40) % CLIENT_OFFSET_MAX;
-        reply->next_sequence = 1 + tweak(0) % CLIENT_OFFSET_MAX;
-    }
-    reply_deliver(&frame, open);
-}
-
-static void operation_read_reply(void)
-{
-    static uint8_t records[FRAME_BYTES_MAX];
-    const struct wire_frame *read = recent_request(WIRE_READ);
-    struct wire_frame frame = {.header = {.kind = WIRE_READ_REPLY}, .payload = records};
-    struct wire_read_reply *reply = &frame.read_reply;
-    reply->status = (uint8_t)choose_status();
-    reply->leader = (uint8_t)(tweak(read->header.to) & NODE_ID_MAX);
-    reply->offset = tweak(read->read.offset) % CLIENT_OFFSET_MAX;
-    reply->start_offset = tweak(0) % CLIENT_OFFSET_MAX;
-    reply->committed_offset = tweak(20) % CLIENT_OFFSET_MAX;
-    uint64_t choice = next_number(1);
-    uint32_t count = reply->status == WIRE_OK ? (uint32_t)(choice & 7) : 0;
-    bool partial = count == 1 && (choice & 8) != 0;
-    for (uint32_t i = 0; i < count; i++) {
-        struct record_header record = {
-            .bytes = (uint32_t)(partial ? next_number(2) % (RECORD_BYTES_MAX + 1) : choice >> 2),
-            .session = tweak(40),
-            .sequence = tweak(reply->offset)};
-        uint32_t bytes = partial ? RECORD_HEADER_BYTES + ((uint32_t)tweak(1024) % 1200 & ~7u)
-                                 : record_body_bytes(record.bytes);
-        memset(records + frame.payload_bytes, 0, bytes);
-        memcpy(records + frame.payload_bytes, &record, sizeof record);
-        frame.payload_bytes += bytes;
-    }
-    reply->partial = partial;
-    reply->record_count = count;
-    reply->skip = partial ? (uint32_t)tweak(read->read.skip) : 0;
-    reply->term = count > 0 ? 1 + tweak(1) % CLIENT_OFFSET_MAX : 0;
-    reply_deliver(&frame, read);
-}
-
-static void operation_status_reply(void)
-{
-    const struct wire_frame *status = recent_request(WIRE_STATUS);
-    uint64_t choice = next_number(1);
-    struct wire_frame frame = {.header = {.kind = WIRE_STATUS_REPLY}};
-    frame.status_reply = (struct wire_status_reply){
-        .role = (uint8_t)(choice % WIRE_ROLE_COUNT),
-        .leader = (uint8_t)(tweak(status->header.to) & NODE_ID_MAX),
-        .durable = (choice & 16) != 0,
-        .term = tweak(1) % CLIENT_OFFSET_MAX,
-        .commit_index = tweak(1) % CLIENT_OFFSET_MAX,
-        .voters = 0xe,
-    };
-    reply_deliver(&frame, status);
-}
-
-static void operation_transfer_reply(void)
-{
-    const struct wire_frame *transfer = recent_request(WIRE_TRANSFER);
-    uint64_t choice = next_number(1);
-    struct wire_frame frame = {.header = {.kind = WIRE_TRANSFER_REPLY}};
-    frame.transfer_reply = (struct wire_transfer_reply){
-        .outcome = (uint8_t)(choice % (RAFT_TRANSFER_NO_VOTER_HEARD + 1)),
-        .leader = (uint8_t)(choice >> 4 & 3),
-        .to = (uint8_t)(choice >> 6),
-    };
-    reply_deliver(&frame, transfer);
 }
 
 static void operation(enum operation what)
 {
     switch (what) {
-    case OP_STEP:
-        step();
+    case OP_RUN:
+        run(1 + next_number(1) % 64);
         break;
-    case OP_TIME:
-        operation_time();
+    case OP_SLEEP:
+        port.now_ns += next_duration_ns();
         break;
     case OP_APPEND:
-        operation_append();
+    case OP_BATCH:
+        operation_append(what == OP_BATCH);
+        break;
+    case OP_WITHDRAW:
+        operation_withdraw();
+        break;
+    case OP_REOPEN:
+        operation_reopen();
         break;
     case OP_READ:
         operation_read();
         break;
-    case OP_SURVEY:
-        survey_begin(&world->survey, (struct survey_config){world->library.core, ASK_TIMEOUT_NS});
+    case OP_REQUEST:
+        operation_request();
         break;
-    case OP_SESSION:
-        operation_session();
+    case OP_TRAP:
+        operation_trap();
         break;
-    case OP_SEND:
-        operation_send();
+    case OP_FORGERY:
+        operation_forgery();
         break;
     case OP_FRAME:
         operation_frame();
         break;
-    case OP_REPEAT:
-        frame_deliver(program.last, program.last_bytes);
+    case OP_TROUBLE:
+        operation_trouble();
         break;
-    case OP_REPLY:
-        operation_reply();
-        break;
-    case OP_OPEN_REPLY:
-        operation_open_reply();
-        break;
-    case OP_READ_REPLY:
-        operation_read_reply();
-        break;
-    case OP_STATUS_REPLY:
-        operation_status_reply();
-        break;
-    case OP_TRANSFER_REPLY:
-        operation_transfer_reply();
+    case OP_EVENT:
+        operation_event();
         break;
     case OP_COUNT:
         break;
     }
 }
 
-/* ---- The clients, created once. ---- */
+/* ---- An input. ---- */
 
-static struct client_config client_config_of(uint32_t number)
+static void open_client(uint64_t choice)
 {
-    struct client_config config = {
-        .cluster = CLUSTER,
-        .id = CLIENT_ID + number,
-        .node_count = NODES,
-        .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
-        .seed = 3,
-        .watches_log = number == LIBRARY,
-        .follows_members = number == LIBRARY,
-    };
-    for (uint32_t i = 0; i < NODES; i++) {
-        config.nodes[i] = (struct client_node){.id = (uint8_t)(i + 1),
-                                               .address = {.ipv4 = 0x0a000001u + i, .port = 7000}};
+    memset(&program, 0, sizeof program);
+    port_open(&port, BEGIN_NS);
+    nodes_open(&port);
+    program.settings = (struct thole_settings){
+        .session = (choice & 1) == 0 ? SESSION : nullptr,
+        .memory_bytes = 3 << 20,
+        .timeout_ns = TIMEOUT_NS,
+        .records_max = (choice & 2) == 0 ? 2 * THOLE_BATCH_RECORDS_MAX : 8,
+        .on_completion = on_completion,
+        .ack = (choice & 4) == 0 ? THOLE_ACK_DURABLE : THOLE_ACK_EARLY,
+        .repeats = (choice & 8) == 0 ? THOLE_REPEATS_CHECK : THOLE_REPEATS_ACCEPT};
+    struct thole_port cluster = {&port.nic, NODES_CLUSTER, .node_count = NODES_COUNT};
+    for (uint8_t node = 1; node <= NODES_COUNT; node++) {
+        cluster.nodes[node - 1] = (struct client_node){node, nodes_address(node)};
     }
-    return config;
-}
-
-/* The nodes confirm their log, so that the client sends requests. */
-static void library_confirm_log(struct thole *library)
-{
-    struct port *port = &world->ports[LIBRARY];
-    struct wire_member members[NODES];
-    (void)client_poll(library->core, world->now_ns);
-    for (uint8_t i = 0; i < NODES; i++) {
-        members[i] = (struct wire_member){.store = NODE_STORE, .id = (uint8_t)(i + 1)};
-    }
-    for (uint8_t node = 1; node <= NODES; node++) {
-        struct wire_frame reply = {
-            .header = {.kind = WIRE_MEMBERS_REPLY,
-                       .from = node,
-                       .cluster = CLUSTER,
-                       .from_store = NODE_STORE,
-                       .from_incarnation = NODE_INCARNATION,
-                       .to_incarnation = port->id,
-                       .token = port->requests[WIRE_MEMBERS][0].header.token},
-            .members_reply = {.index = 1,
-                              .log_id = NODE_STORE,
-                              .voters = (2u << NODES) - 2,
-                              .level = LEVEL_MEMBERS,
-                              .count = NODES,
-                              .bootstrapped = true},
-            .payload = (const uint8_t *)members,
-            .payload_bytes = sizeof members};
-        uint8_t bytes[FRAME_BYTES_MAX];
-        frame_deliver(bytes, frame_write(&reply, bytes));
-    }
-    (void)client_poll(library->core, world->now_ns);
-    ASSERT(client_ready_ns(library->core) == 0);
-}
-
-/* Like thole_open(). */
-static void library_create(struct thole *library, struct mem *mem)
-{
-    const struct client_config config = client_config_of(LIBRARY);
-    struct writer_config writer = {.name = (const uint8_t *)SESSION_NAME,
-                                   .name_bytes = sizeof SESSION_NAME - 1,
-                                   .timeout_ns = TIMEOUT_NS,
-                                   .records_max = RECORDS_MAX,
-                                   .bytes_max = 2 * WRITER_BYTES_MIN};
-    int result = thole_fork_init(library, &library->fault);
+    const struct thole_setup setup = {.port = &cluster, .seed = 1 + (choice >> 4) % 4};
+    struct fault fault = {};
+    const int result = thole_open_with(&program.settings, &setup, &program.client, &fault);
     ASSERT(result == 0);
-    library->nic = &world->ports[LIBRARY].nic;
-    prng_init(&library->prng, CLIENT_ID);
-    library->timeout_ns = TIMEOUT_NS;
-    library->on_completion = on_completion;
-    library->mask = RECORDS_MAX - 1;
-    library->records_max = RECORDS_MAX;
-    library->config.node_count = NODES;
-    library->tags = mem_alloc(mem, "tags", RECORDS_MAX, sizeof(uint64_t), 64);
-    library->done = mem_alloc(mem, "outcomes", RECORDS_MAX, sizeof(struct thole_completion), 64);
-    library->core = client_init(mem, &config, library->nic);
-    thole_readers_init(library, mem);
-    writer.client = library->core;
-    library->writer = writer_init(mem, &writer);
 }
 
-int LLVMFuzzerInitialize(int *argc, char ***argv)
+/* No node replies any more: every call must end in time, even if the program polls only rarely. */
+static void end_in_silence(void)
 {
-    (void)argc;
-    (void)argv;
-    uint64_t head_bytes = (sizeof(struct client_world) + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
-    const struct client_config plain = client_config_of(PLAIN);
-    const uint64_t mem_bytes = 4ull << 20;
-    checkpoint_allocate(&checkpoint, head_bytes + mem_bytes);
-    world = (struct client_world *)(void *)checkpoint.base;
-    world->now_ns = 1000 * NS_PER_MS;
-    world->random_id = CLIENT_ID + CLIENTS;
-    for (uint32_t i = 0; i < CLIENTS; i++) {
-        world->ports[i].id = CLIENT_ID + i;
-        world->ports[i].learns_nodes = i == LIBRARY;
-        world->ports[i].nic = (struct nic){.ops = &port_ops,
-                                           .self = {.ipv4 = 0x0a000010u + i, .port = 7000},
-                                           .frame_bytes_max = FRAME_MAX};
+    port_close(&port);
+    port.path_bytes = 0;
+    for (uint32_t polls = 0; is_waiting(false); polls++) {
+        ASSERT(polls < 8 * WAIT_STEPS);
+        port.now_ns += TIMEOUT_NS / 2;
+        poll_client();
     }
-    mem_init(&world->mem, checkpoint.base + head_bytes, mem_bytes);
-    library_create(&world->library, &world->mem);
-    library_confirm_log(&world->library);
-    world->plain = client_init(&world->mem, &plain, &world->ports[PLAIN].nic);
-    mem_freeze(&world->mem);
-    checkpoint_save(&checkpoint);
+}
+
+static void finish_work(void)
+{
+    for (uint32_t turns = 0; is_waiting(true) || port_due_ns(&port) != UINT64_MAX; turns++) {
+        ASSERT(turns < TURNS_MAX);
+        const bool expects_event = turn();
+        ASSERT(expects_event || !is_waiting(true));
+    }
+}
+
+static void end_in_calm(void)
+{
+    memset(port.traps, 0, sizeof port.traps);
+    nodes_set_troubles(0);
+    nodes_elect(1);
+    finish_work();
+    if (!program.uses_lock && thole_reopen(program.client) == 0) {
+        const struct append like = {program.append_count, 5000, THOLE_ANY_OFFSET};
+        program.may_repeat = false;
+        if (offer(&like, 1, false)) {
+            finish_work();
+            ASSERT(program.last_reason == THOLE_NONE || program.last_reason == THOLE_FULL);
+        }
+    }
+}
+
+int LLVMFuzzerInitialize(int *, char ***)
+{
+    for (uint64_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        words[i] = i;
+    }
     return 0;
-}
-
-/* No node replies any more: every request must expire in time, even if the client polls only
- * rarely. */
-static void expire_requests(void)
-{
-    for (uint32_t i = 0; i < 2 * WAIT_STEPS; i++) {
-        world->now_ns += TIMEOUT_NS / 2;
-        step();
-    }
-    ASSERT(writer_pending(world->library.writer) == 0);
-    ASSERT(world->library.readers == NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    checkpoint_restore(&checkpoint);
     program_begin(data, size);
-    program = (struct program){.client = LIBRARY};
+    const uint64_t choice = next_number(1);
+    open_client(choice);
     for (uint32_t i = 0; i < OPERATIONS_MAX && !program_is_over(); i++) {
-        uint8_t what = (uint8_t)next_number(1);
-        program.client = (what & ~STEP_BIT) / OP_COUNT % 4 == 3 ? PLAIN : LIBRARY;
-        operation((enum operation)((what & ~STEP_BIT) % OP_COUNT));
-        if ((what & STEP_BIT) != 0) {
-            step();
-        }
+        const uint8_t what = (uint8_t)next_number(1);
+        operation((enum operation)((what & ~RUN_BIT) % OP_COUNT));
+        run((what & RUN_BIT) != 0 ? 8 : 0);
     }
-    step();
-    expire_requests();
+    for (uint32_t i = 0; i < READERS; i++) {
+        program.readings[i].is_paused = false;
+    }
+    if (nodes_may_contradict() || choice >= 0xc0) {
+        end_in_silence();
+    } else {
+        end_in_calm();
+    }
+    if (!nodes_may_contradict()) {
+        check_copies();
+    }
+    thole_close(program.client);
+    port_close(&port);
+    port.now_ns = 0;
     return 0;
 }
 
@@ -625,6 +684,10 @@ size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t max_size, unsi
     const struct program_shape shape = {.operation_count = OP_COUNT,
                                         .frame_operation = OP_FRAME,
                                         .frame_arguments = 1,
-                                        .flag = STEP_BIT};
+                                        .head_bytes = 1,
+                                        .flag = RUN_BIT};
+    if (size > 0 && seed % 16 == 0) { /* Other mutations seldom hit the settings. */
+        data[0] = (uint8_t)(seed >> 8);
+    }
     return program_mutate(&shape, data, size, max_size, seed);
 }
