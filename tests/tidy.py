@@ -104,7 +104,7 @@ FOLDER_USES = {
     'engine/tools': ['engine/os', 'engine/tools/common', 'bench'],
     'tests': ['engine', 'net', 'storage', 'bench', 'tests'],
 }
-INSTALLED_HEADER = 'engine/client/thole.h'  # It includes only thole_compat.h.
+INSTALLED_HEADER = 'engine/client/thole.h'  # It includes no other file of the project.
 
 PURE_FOLDER = 'engine/raft/'
 PURE_INCLUDES = ['stddef.h', 'stdint.h', 'string.h']
@@ -303,8 +303,7 @@ def check_layers(tree):
             tree.find('layers', source.path, 1, 'FOLDER_USES of tests/tidy.py lacks this folder')
             continue
         for line, quoted, name in includes_of(source):
-            if quoted and not (name == 'thole_compat.h' if source.path == INSTALLED_HEADER
-                               else may_include(source.path, name)):
+            if quoted and (source.path == INSTALLED_HEADER or not may_include(source.path, name)):
                 used = ' '.join(FOLDER_USES[folder_of(source.path)])
                 tree.find('layers', source.path, line,
                           f'includes "{name}"; its folder may include: {used}')

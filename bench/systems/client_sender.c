@@ -157,14 +157,11 @@ static int report_committed(struct client_sender *sender,
 static int check_admitted(struct thole *client, enum thole_reason reason, struct fault *fault)
 {
     bool lacks_session = reason == THOLE_TIMED_OUT && writer_open_is_busy(thole_writer(client));
-    if (reason != THOLE_DENIED && reason != THOLE_UNSUPPORTED && !lacks_session) {
+    if (reason != THOLE_DENIED && !lacks_session) {
         return 0;
     }
     (void)thole_refusal(client);
     *fault = *thole_fault(client);
-    if (thole_stopped_at_large(client)) {
-        thole_explain_large(client, fault->text, sizeof fault->text);
-    }
     return fault_errno(fault);
 }
 

@@ -17,7 +17,7 @@ int thole_get_early(struct thole *client, struct thole_early *early)
                                       .confirmed = own->confirmed,
                                       .failed = own->failed,
                                       .failed_sequence = own->failed_sequence,
-                                      .reason = thole_reason_of(client, own->failed_state)};
+                                      .reason = thole_reason_of(own->failed_state)};
     return thole_struct_out("early", early, &known, sizeof known, &client->fault);
 }
 
@@ -68,6 +68,6 @@ int thole_report_early(struct thole *client)
     }
     const char *cause = early->failed_cause == WRITER_COPIED
                             ? "they have stayed with the parent of this process"
-                            : thole_reason_name(thole_reason_of(client, early->failed_cause));
+                            : thole_reason_name(thole_reason_of(early->failed_cause));
     return thole_fail_early(client, -EIO, cause);
 }

@@ -163,7 +163,6 @@ int thole_reader_open(struct thole *client,
     record_queue_init(&opened->queue, known.large ? &opened->large->queue : NULL);
     opened->client = client;
     opened->range = known;
-    opened->fails_first = known.follow;
     opened->stale_name = "range.stale";
     opened->early_count = thole_early_count(client);
     opened->log = known.from < THOLE_END ? client->read_log : 0;
@@ -270,7 +269,8 @@ static bool records_finished(const struct thole *client, uint64_t events_before)
     return thole_reader_has_news(client->awaited);
 }
 
-int thole_reader_await(struct thole_reader *reader, int timeout_ms)
+/* Like thole_reader_next(), but the record stays in the queue. */
+static int await_record(struct thole_reader *reader, int timeout_ms)
 {
     if (LIKELY(reader->queue.taken < reader->queue.whole)) {
         return 1;
@@ -282,12 +282,14 @@ int thole_reader_await(struct thole_reader *reader, int timeout_ms)
 
 int thole_reader_next(struct thole_reader *reader, const struct thole_item **item, int timeout_ms)
 {
-    int result = thole_reader_await(reader, timeout_ms);
+    int result = await_record(reader, timeout_ms);
     *item = result == 1 ? &reader->queue.items[reader->queue.taken++] : NULL;
     return result;
 }
 
-uint32_t thole_reader_fit(const struct thole_reader *reader, uint32_t count_max, uint32_t bytes_max)
+/* How many of the next records fit these limits: whole batches, or else a part of the first. */
+static uint32_t
+fitting_count(const struct thole_reader *reader, uint32_t count_max, uint32_t bytes_max)
 {
     const struct thole_item *items = reader->queue.items + reader->queue.taken;
     uint32_t rest = reader->queue.whole - reader->queue.taken;
@@ -315,11 +317,11 @@ int thole_reader_copy(struct thole_reader *reader,
     while (queue->taken < queue->whole && queue->items[queue->taken].offset < taken) {
         queue->taken++;
     }
-    int result = thole_reader_await(reader, timeout_ms);
+    int result = await_record(reader, timeout_ms);
     if (result != 1) {
         return result;
     }
-    uint32_t count = thole_reader_fit(reader, buffer->items_max, buffer->data_bytes);
+    uint32_t count = fitting_count(reader, buffer->items_max, buffer->data_bytes);
     if (count == 0) {
         const struct thole_item *next = &queue->items[queue->taken];
         return thole_fail(reader->client, -EMSGSIZE,

@@ -50,7 +50,7 @@ int request_status(struct thole_request *request)
         request->phase = PHASE_ACTING;
         survey_begin(survey, (struct survey_config){client->core, INT64_MAX});
     }
-    /* A refused key is no error here: the Python package of 0.3.0 repeats the call after any. */
+    /* A refused key is no error here: such a node counts as unreachable. */
     if (client->groups != NULL && client->groups->is_refused) {
         return thole_fail_denied(client);
     }

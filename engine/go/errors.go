@@ -86,7 +86,8 @@ var (
 	// append of the first one has returned, or NoOffset if Close has given up.
 	ErrUnconfirmed = errors.New("thole: early records are unconfirmed")
 
-	// ErrUnsupported says that a node is too old, or that an optional library is missing.
+	// ErrUnsupported says that a leader of version 0.9.0 awaits `thole upgrade`, or that an
+	// optional library is missing.
 	ErrUnsupported = errors.New("thole: unsupported")
 )
 

@@ -71,7 +71,7 @@ type Record struct {
 	// Data belongs to the caller.
 	Data []byte
 
-	// Time is when the leader accepted it. It is the zero time below feature level 4.
+	// Time is when the leader accepted it. A record from below feature level 4 has the zero time.
 	Time time.Time
 
 	// Term is the Raft term in which it was appended.

@@ -284,11 +284,9 @@ class Library(CommandCase):
                               timeout=60).stdout
 
     def test_nothing_but_what_the_header_declares_can_be_seen(self):
-        code = ""
-        for name in ("thole.h", "thole_compat.h"):
-            header = os.path.join(harness.REPOSITORY, "engine", "client", name)
-            with open(header, encoding="utf-8") as file:
-                code += re.sub(r"/\*.*?\*/", "", file.read(), flags=re.S)
+        header = os.path.join(harness.REPOSITORY, "engine", "client", "thole.h")
+        with open(header, encoding="utf-8") as file:
+            code = re.sub(r"/\*.*?\*/", "", file.read(), flags=re.S)
         declared = set(re.findall(r"\b(thole_[a-z_]+)\(", code))
         self.assertGreater(len(declared), 20)
         for library, how in [(self.SHARED, ["-D"]), (self.STATIC, ["-g"])]:
@@ -353,8 +351,7 @@ class Source(CommandCase):
                      for path in self.introspect("build", "installed").values()}
         self.assertEqual(installed, {f"libthole.so.{VERSION}", SONAME, "libthole.so",
                                      "libthole.a", "libthole.pc", "thole.h", "thole",
-                                     "thole_compat.h", "thole-config.cmake",
-                                     "thole-config-version.cmake",
+                                     "thole-config.cmake", "thole-config-version.cmake",
                                      "example.c", "example_kv.c", "example_kv.py",
                                      "example_service.py",
                                      "threads.cpp", "threads.go", "Threads.java"})
@@ -383,7 +380,7 @@ class Source(CommandCase):
                        capture_output=True, timeout=200)
         names = subprocess.run(["nm", "-g", self.path("build", library)], text=True,
                                capture_output=True, check=True, timeout=60).stdout
-        self.assertIn(" T thole_open\n", names)
+        self.assertIn(" T thole_client_open\n", names)
 
     def test_a_warning_does_not_stop_the_build_of_a_user(self) -> None:
         self.meson("build", harness.REPOSITORY, "--buildtype=release")

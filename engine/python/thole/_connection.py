@@ -295,7 +295,7 @@ class Connection:
     def _remedy(self, reason: str, detail: int) -> str:
         if (reason, detail) == ("expired", FORGOTTEN):
             return "the session has forgotten whether the condition held, read the expected offset"
-        if reason in ("denied", "full", "gap", "unsupported", "moved", "unconfirmed", "differs"):
+        if reason in ("denied", "full", "gap", "moved", "unconfirmed", "differs"):
             return str(self.error(-errno.ESHUTDOWN).strerror)
         needs_reopen = not self.uses_lock and self.session().stopped != "none"
         texts = ["the session has stopped, continue with reopen()"] if needs_reopen else []

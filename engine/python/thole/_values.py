@@ -39,12 +39,12 @@ class Record(_RecordFields):
 
     @property
     def continues(self) -> bool:
-        """Whether the next record is in the same batch. Never below feature level 5."""
+        """Whether the next record is in the same batch."""
         return bool(self._marks and self._marks[self.offset - self._first_offset])
 
     @property
     def time_ns(self) -> Optional[int]:
-        """When the leader accepted it, in nanoseconds since 1970. None below feature level 4."""
+        """When the leader accepted it, in nanoseconds since 1970. None if it has no time."""
         return self._times_ns[self.offset - self._first_offset] or None if self._times_ns else None
 
     @property

@@ -23,7 +23,7 @@ pub enum Reason {
     Full,
     /// Sequence numbers were skipped. [`Error::detail`] is the one that the session expects.
     Gap,
-    /// A node is too old for batches.
+    /// The library never reports this reason.
     Unsupported,
     /// The nodes refuse the key, or the number of groups is wrong.
     Denied,

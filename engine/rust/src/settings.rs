@@ -113,7 +113,7 @@ impl Settings {
     }
 
     /// The limit of records whose outcomes the program has not taken. The default is 16384, or
-    /// 8192 with less than 8 MiB of memory or with `THOLE_LARGE=off`.
+    /// 8192 with less than 8 MiB of memory.
     pub fn records_max(mut self, count: u32) -> Self {
         self.records_max = count;
         self

@@ -54,7 +54,7 @@ public enum Reason {
      * returned, or {@link Client#NO_OFFSET} if a close has given up.
      */
     UNCONFIRMED,
-    /** A node is too old, or an optional library is missing. */
+    /** A leader of version 0.9.0 awaits an upgrade, or an optional library is missing. */
     UNSUPPORTED,
     /** Only the message names the cause, such as a lack of memory. */
     OTHER;
