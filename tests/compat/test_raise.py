@@ -10,7 +10,7 @@ import shutil
 import harness
 import released
 from harness import changing, thole
-from stored import Stored, payload
+from stored import LARGE_LINE, Stored, payload
 
 LOW_LEVELS = range(1, released.LEVEL_SERVED)
 NEW_NODE = 6  # No kept log knows this id.
@@ -256,6 +256,15 @@ class Command(Filled, Untrimmed):
         self.assert_exit(on_a_terminal(b"y\n"), 0)
         self.wait_raised(made)
         self.assertIs(made.wait_healthy()["upgrade_due"], False)
+
+    def test_a_leader_of_0_9_0_stores_a_large_record_of_today_only_after_the_raise(self):
+        made = self.serve_by_0_9_0()
+        offset, = made.append([b"small"])
+        done = thole("append", "-c", made.path, "--timeout", "3s", input=LARGE_LINE.decode() + "\n")
+        self.assert_exit(done, 4, "level 1", "0.9.0")
+        self.assert_exit(made.command("upgrade", "--yes"), 0)
+        self.assertEqual(made.append([LARGE_LINE]), [offset + 1])
+        self.assert_records(made, [*self.records, (offset, b"small"), (offset + 1, LARGE_LINE)])
 
 
 if __name__ == "__main__":
