@@ -9,7 +9,7 @@ import shutil
 
 import harness
 import released
-from harness import changing, thole
+from harness import changing, cluster, keys, thole
 from stored import LARGE_LINE, Stored, payload
 
 LOW_LEVELS = range(1, released.LEVEL_SERVED)
@@ -134,7 +134,7 @@ class Evicted(Untrimmed):
 
 @harness.part("compat")
 class Filled(Low):
-    """Version 0.9.0 fills the logs."""
+    """Version 0.9.0 serves the logs first, and may fill them."""
 
     def setUp(self):
         self.old = released.V0_9_0.build().thole
@@ -265,6 +265,50 @@ class Command(Filled, Untrimmed):
         self.assert_exit(made.command("upgrade", "--yes"), 0)
         self.assertEqual(made.append([LARGE_LINE]), [offset + 1])
         self.assert_records(made, [*self.records, (offset, b"small"), (offset + 1, LARGE_LINE)])
+
+
+class LostUnderOldLeader(Filled):
+    release = released.V0_4_0
+    level = 5
+
+    def test_todays_commands_name_the_lost_member_and_remove_it(self):
+        made = self.copy(program=self.old)
+        for node in made.nodes:
+            if node.number != 3:
+                node.start()
+        made.wait_status(lambda found: found["available"] and found["level"] == self.level,
+                         "version 0.9.0 serves")
+        done = made.command("upgrade", "--yes", "--json")
+        self.assert_exit(done, 4)
+        self.assertEqual([self.object_of(done)[key] for key in ("silent", "level")],
+                         [[3], self.level])
+        self.assert_exit(made.member("remove", 3), 0)
+        self.assertNotIn(3, made.roles())
+
+
+@harness.part("compat")
+class Groups(cluster.Light):
+    def test_groups_differ_in_their_levels_only_until_this_version_leads(self):
+        def levels_differ():
+            return '"group_levels_differ"' in thole("status", "-c", made.path, "--json").stdout
+
+        kept = released.V0_3_0.extract(self.addCleanup, "keyed/")
+        storage = released.KEYED_STORAGE
+        made = self.cluster(1, size=storage["size"], segment=storage["segment"], groups=2,
+                            storage=f"retention_age = {storage['retention_age']}\n")
+        shutil.copy(os.path.join(kept, "cluster.keys"), keys.configure(made, []))
+        shutil.copytree(os.path.join(kept, "n1"), made[1].data)
+        made[1].program = released.V0_9_0.build().thole
+        made.start()
+        made.wait_healthy()
+        self.assert_exit(thole("upgrade", "-c", made.path, "--yes", "--group", "0"), 0)
+        made.wait(levels_differ, "status names the levels")
+        made.stop()
+        made[1].program = None
+        made.start()
+        made.wait_status(lambda found: found["healthy"] and found["level"] == released.LEVEL_SERVED,
+                         "both groups have risen")
+        self.assertFalse(levels_differ())
 
 
 if __name__ == "__main__":
