@@ -92,6 +92,8 @@ EXCEPTED_CASES = {
         "Sessions.test_a_forgotten_offset_that_was_trimmed_is_named": REPEATS,
         "Sessions.test_offsets_that_the_session_no_longer_keeps_are_read_from_the_log": HALF_LINE,
         "Sessions.test_the_same_numbers_again_print_the_same_offsets_and_append_nothing": HALF_LINE,
+        "Unnamed.test_a_client_that_closes_makes_room_at_once":
+            "It expects the advice to raise the level, which a leader now does by itself.",
     },
     "client/times": {
         "Backups.test_only_a_backup_with_times_has_a_later_format_and_keeps_its_level":

@@ -340,7 +340,7 @@ class Unnamed(Records):
             os._exit(0)
         os.waitpid(child, 0)
         done = run("append", "-c", made.path, "--timeout", "500ms", stdin=b"line\n")
-        self.assert_ran(done, 4, "no session", "`thole upgrade")
+        self.assert_ran(done, 4, "no session", "name the session")
         last.close()
         self.append(made, b"line\n", "--timeout", "5s")
 
