@@ -42,7 +42,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(true_evidence) X(false_evidence) X(slow_elections) X(woke_in_election)                       \
     X(clocks_slowed) X(links_kept_broken) X(short_recoveries) X(short_recoveries_with_bad_pages)   \
     X(kept_down) X(quota_pauses) X(snapshots_installed) X(crash_in_install)                        \
-    X(snapshots_in_parts) X(restated) X(tables_partial)                                            \
+    X(snapshots_in_parts) X(restated) X(tables_partial) X(sent_plain)                              \
     X(trims_requested) X(additions) X(promotions) X(removals) X(replacements) X(leaders_removed)   \
     X(moves) X(all_moved) X(wipes) X(voters_lost) X(readditions) X(changes_refused)                \
     X(changes_truncated) X(joint_inherited) X(removals_noticed) X(positions_stored)                \

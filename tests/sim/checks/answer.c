@@ -43,7 +43,10 @@ static const struct sim_incarnation *incarnation_of(struct sim *sim,
                                                     const struct sim_answer *answer)
 {
     const struct sim_incarnation *incarnation = ledger_incarnation(sim, answer->incarnation);
-    if (incarnation == NULL || incarnation->endpoint != answer->endpoint) {
+    /* The first scripted client has no session, but sends the plain copies of clients/stray.c. */
+    const bool is_for_copy =
+        answer->endpoint == sim->swarm.node_count && !answer->is_open && answer->reply.session != 0;
+    if (incarnation == NULL || (incarnation->endpoint != answer->endpoint && !is_for_copy)) {
         sim_violation(sim, "node %u replies to a client that does not exist", answer->node + 1);
     }
     return incarnation;

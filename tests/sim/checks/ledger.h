@@ -46,6 +46,7 @@ struct sim_record {
     uint8_t reply;
     bool sent;
     bool conditional;
+    bool has_plain_copy;
     bool answered; /* A client got the final reply. */
 };
 

@@ -2,7 +2,8 @@
  * program's previous incarnation, repeats of answered requests, requests to all nodes at once, and
  * herds of sessions that are opened and never used.
  *
- * Apart from the herds they are copies of what the shipped writer has sent.
+ * Apart from the herds they are copies of what the shipped writer has sent. Some copies are plain
+ * requests, which a client of version 0.9.0 sends until it knows its leader's version.
  */
 #include "tests/sim/sim.h"
 
@@ -30,6 +31,51 @@ static void remembered_send(struct sim *sim,
     }
 }
 
+/* A plain request has no admission number, so no refusal by a full log rules it out. Returns
+ * false if the request cannot be plain, or if its program relies on such a refusal already. */
+static bool allow_plain_copy(struct sim *sim, const struct sim_remembered *remembered)
+{
+    const struct wire_request *request = &remembered->frame.request;
+    if (remembered->frame.header.kind != WIRE_REQUEST || request->large ||
+        (request->record_count > 1 &&
+         request->request_bytes > wire_request_bytes(remembered->frame_bytes))) {
+        return false;
+    }
+    struct sim_stream *stream = ledger_session(sim, request->session);
+    for (uint32_t i = 0; i < request->record_count; i++) {
+        const struct sim_record *record = ledger_record(sim, stream, request->first_sequence + i);
+        if (record->batch_rest > 0 || record->reply == SIM_REPLY_REFUSED) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < request->record_count; i++) {
+        ledger_record(sim, stream, request->first_sequence + i)->has_plain_copy = true;
+    }
+    return true;
+}
+
+/* The first scripted client sends it, because a program expects no replies to plain requests. */
+static void send_plain_copy(struct sim *sim,
+                            const struct sim_program *program,
+                            const struct sim_remembered *remembered)
+{
+    struct wire_frame frame = remembered->frame;
+    const struct sim_route route = {.from = sim->swarm.node_count,
+                                    .target = client_leader(program->client) - 1u,
+                                    .frame_bytes = remembered->frame_bytes};
+    const struct wire_request *sent = &remembered->frame.request;
+    frame.header.term = 0;
+    frame.successor_count = 0;
+    frame.request = (struct wire_request){.session = sent->session,
+                                          .first_sequence = sent->first_sequence,
+                                          .expected_offset = sent->expected_offset,
+                                          .epoch = sent->epoch,
+                                          .record_count = sent->record_count,
+                                          .conditional = sent->conditional};
+    sim->totals->covers.sent_plain++;
+    route_request(sim, &route, &frame, remembered->payload);
+}
+
 void stray_remember(struct sim *sim,
                     struct sim_program *program,
                     const struct wire_frame *frame,
@@ -46,7 +92,11 @@ void stray_remember(struct sim *sim,
     remembered->frame.payload = NULL;
     remembered->frame.payload_bytes = 0;
     if (!sim->calm && sim_happens(&sim->random_client, sim->swarm.broadcast_ppm)) {
-        remembered_send(sim, program, remembered, sim->swarm.node_count);
+        if (prng_below(&sim->random_client, 2) == 0 && allow_plain_copy(sim, remembered)) {
+            send_plain_copy(sim, program, remembered);
+        } else {
+            remembered_send(sim, program, remembered, sim->swarm.node_count);
+        }
     }
 }
 
@@ -64,6 +114,10 @@ history_repeat(struct sim *sim, struct sim_program *program, const struct sim_hi
     struct prng *prng = &sim->random_client;
     uint64_t held = history->count < SIM_REMEMBERED_MAX ? history->count : SIM_REMEMBERED_MAX;
     const struct sim_remembered *remembered = &history->frames[prng_below(prng, held)];
+    if (prng_below(prng, 4) == 0 && allow_plain_copy(sim, remembered)) {
+        send_plain_copy(sim, program, remembered);
+        return;
+    }
     bool to_all = sim_happens(prng, sim->swarm.broadcast_ppm);
     remembered_send(sim, program, remembered,
                     to_all ? sim->swarm.node_count : client_leader(program->client) - 1u);
