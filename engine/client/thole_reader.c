@@ -59,10 +59,11 @@ static int map_spare(struct thole *client)
 static int map_large(struct thole *client, struct thole_reader *reader)
 {
     struct mem mem;
-    if (mem_open_untouched(&mem, sizeof *reader->large) != 0) {
+    if (mem_open_untouched(&mem, sizeof *reader->large + LARGE_RECORD_BYTES_MAX) != 0) {
         return thole_fail(client, -ENOMEM, "no memory for a reader with range.large");
     }
     reader->large = mem_alloc(&mem, "reader of large batches", 1, sizeof *reader->large, 64);
+    reader->large->payload = mem_alloc(&mem, "large record", 1, LARGE_RECORD_BYTES_MAX, 8);
     reader->large->mem = mem;
     return 0;
 }
