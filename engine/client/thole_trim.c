@@ -56,7 +56,8 @@ static int accept_reply(struct thole_request *request)
 {
     const struct wire_trim_reply *reply = &request->frame.trim_reply;
     if (reply->outcome == WIRE_TRIM_OLD_LEVEL) {
-        return thole_fail(request->client, -ENOTSUP, "a trim needs `thole upgrade` first");
+        return thole_fail(request->client, -ENOTSUP,
+                          "the cluster's feature level has no trims. " LOW_LEVEL_ADVICE);
     }
     if (reply->outcome == WIRE_TRIM_BEYOND_END) {
         return fail_beyond_end(request->client, reply->end_offset);

@@ -1,4 +1,4 @@
-/* lease_owner.h: lets the holder of a lock publish its lease, with nodes of any version.
+/* lease_owner.h: lets the holder of a lock publish its lease.
  *
  * The cluster stores the owner of a session's epoch. It never reveals it, but confirms to a
  * client whether that has named the right one (epoch_swap.h). So a holder renews under an owner

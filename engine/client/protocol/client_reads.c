@@ -76,7 +76,7 @@ bool client_read(struct client *client, uint64_t now_ns, const struct client_rea
         .sent_ns = now_ns,
         .successors = client->counters.successors,
         .what = read->what,
-        .probes = read->what.waits ? (struct probes){0} : client_begin_probes(client, now_ns),
+        .probes = client_begin_probes(client, now_ns),
         .trip = lane->read.trip,
         .expired = lane->read.expired,
         .done = read->done,
@@ -160,9 +160,7 @@ static void receive_read_reply(struct client *client,
         (void)client_follow_hint(client, read->node, frame->read_reply.leader, now_ns);
     }
     lane->read.expired.sent_ns = 0; /* This reply came in time, so the timeout is long enough. */
-    if (!read->what.waits) {
-        round_trip_add(&lane->read.trip, now_ns - read->sent_ns);
-    }
+    round_trip_add(&lane->read.trip, now_ns - read->sent_ns);
     lane->read.active = false;
     client->counters.reads_answered++;
     lane->read.done(lane->read.context, &result);

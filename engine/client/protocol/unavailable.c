@@ -257,9 +257,8 @@ void unavailable_explain(const struct config *config,
         const uint8_t leader = find_low_leader(unavailable);
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u leads at feature level %u, and has not completed the request within %s. "
-                  "This client needs level %u, and nodes of version 0.9.0 or later. Install this "
-                  "version on all nodes: it raises the level by itself, unless the log is full. "
-                  "See `thole check -c %s`",
+                  "Some requests need level %u, and all need nodes of version 0.9.0 or "
+                  "later. " LOW_LEVEL_ADVICE ". See `thole check -c %s`",
                   leader, unavailable->log->claims[leader].level, waited, LEVEL_SERVED,
                   name_quoted(file).text);
     } else if (unavailable->is_open_busy) {

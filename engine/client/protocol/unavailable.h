@@ -8,6 +8,11 @@
 
 #include <stdint.h>
 
+/* For a cluster below LEVEL_SERVED. */
+#define LOW_LEVEL_ADVICE                                                                           \
+    "Run `thole upgrade`, or install this version on all nodes, which then raise the level by "    \
+    "themselves unless the log is full"
+
 struct unavailable {
     uint64_t waited_ns;
     uint8_t node; /* The node that was asked; 0: the leader. */

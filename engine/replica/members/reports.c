@@ -1,6 +1,6 @@
 /* reports.c: what the peers report about themselves, and the query for it.
  *
- * A node asks as a client would, with STATUS and STATS, which nodes of every version answer. It
+ * A node asks as a client would, with STATUS and STATS, which every version answers. It
  * asks each incarnation of a peer at least once, to find a version that is too old. A report of a
  * feature level is valid for a limited time and for one incarnation, because a node may restart
  * with another version.
