@@ -7,6 +7,10 @@
 #define LARGE_BYTES  (1u << 20)
 #define MANY_WRITERS 48u
 
+/* One late commit delays about ten small records. So a p99.9 needs more than 10,000 of them, or
+ * that commit alone decides it. */
+constexpr uint64_t TAIL_NS = 500 * NS_PER_MS;
+
 static struct crowd
 start(struct sim *sim, uint32_t count, enum application_kind kind, uint32_t bytes)
 {
@@ -75,11 +79,11 @@ static void large_records_beside_small_ones(struct sim *sim)
 {
     const struct application *small = latency_writer(sim);
     struct crowd bulk = start(sim, 4, APPLICATION_BULK, RECORD_BYTES_MAX);
-    measure(sim, 210 * NS_PER_MS);
+    measure(sim, TAIL_NS);
     uint64_t usual_ns = latency_tail_ns(small);
     crowd_stop(bulk);
     (void)start(sim, 4, APPLICATION_BULK, LARGE_BYTES);
-    measure(sim, 210 * NS_PER_MS);
+    measure(sim, TAIL_NS);
     latency_expect_ns(sim, "p99.9 of the small writer", latency_tail_ns(small), usual_ns * 11 / 10);
     latency_expect_ns(sim, "the longest iteration", sim->iteration_max_ns, 50 * NS_PER_US);
 }
