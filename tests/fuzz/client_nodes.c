@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+constexpr uint64_t COMMIT_NS = 1'000'000; /* From an early reply to the final one. */
 constexpr raft_set VOTERS = (2u << NODES_COUNT) - 2;
 
 struct cluster cluster;
@@ -38,7 +39,9 @@ void answer(const struct wire_frame *request, enum wire_kind kind, struct wire_f
                                         .from_incarnation = cluster.incarnations[node],
                                         .to_incarnation = request->header.from_incarnation,
                                         .token = request->header.token};
-    port_send(cluster.port, nodes_address(node), &reply);
+    const bool follows_early = kind == WIRE_REPLY && request->request.early &&
+                               reply.reply.status == WIRE_OK && !reply.reply.early;
+    port_send(cluster.port, nodes_address(node), &reply, follows_early ? COMMIT_NS : 0);
 }
 
 enum wire_status readiness(const struct wire_frame *request)

@@ -64,13 +64,14 @@ static void change(struct port *port, const struct trap *trap, const struct port
     }
 }
 
+/* The due_ns of the frame says how long it waits before it leaves. */
 static void carry(struct port *port, struct port_queue *queue, struct port_frame frame)
 {
     if (frame.bytes > port->path_bytes) {
         return;
     }
     const struct trap *trap = find_trap(port, frame.data[offsetof(struct header_layout, kind)]);
-    frame.due_ns = port->now_ns + TRAVEL_NS;
+    frame.due_ns += port->now_ns + TRAVEL_NS;
     if (trap != nullptr) {
         switch (trap->action) {
         case TRAP_LOSE:
@@ -161,12 +162,15 @@ bool port_receive(struct port *port, struct port_frame *frame)
     return take(&port->to_nodes, port->now_ns, frame);
 }
 
-void port_send(struct port *port, struct nic_address node, const struct wire_frame *frame)
+void port_send(struct port *port,
+               struct nic_address node,
+               const struct wire_frame *frame,
+               uint64_t wait_ns)
 {
     uint8_t data[FRAME_BYTES_MAX];
     const uint32_t bytes = frame_write(frame, data);
     memcpy(port->last_header, data, sizeof port->last_header);
-    carry(port, &port->to_client, (struct port_frame){data, bytes, node});
+    carry(port, &port->to_client, (struct port_frame){data, bytes, node, wait_ns});
 }
 
 void port_forge(struct port *port, uint8_t *data, uint32_t bytes, bool imitates)

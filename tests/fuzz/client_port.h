@@ -57,8 +57,11 @@ void port_close(struct port *port);
 /* Get the next frame that has reached a node. The caller frees its data. */
 bool port_receive(struct port *port, struct port_frame *frame);
 
-/* Send a frame of the node at this address to the client. */
-void port_send(struct port *port, struct nic_address node, const struct wire_frame *frame);
+/* Let the node at this address send a frame to the client, after it has waited for `wait_ns`. */
+void port_send(struct port *port,
+               struct nic_address node,
+               const struct wire_frame *frame,
+               uint64_t wait_ns);
 
 /* Send any bytes to the client. If they `imitate`, they get the sender, the receiver and the token
  * of the latest frame of a node, and a correct checksum. */
