@@ -145,6 +145,7 @@ static uint8_t find_low_leader(const struct unavailable *unavailable)
         return 0;
     }
     const struct log_identity *log = unavailable->log;
+    ASSERT(log != nullptr);
     const uint8_t leader = find_named_leader(log);
     bool leads = leader != 0 && set_has(log_identity_naming(log, leader), leader);
     return leads && log->claims[leader].level < LEVEL_SERVED ? leader : 0;
