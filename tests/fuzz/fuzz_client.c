@@ -31,7 +31,7 @@ constexpr uint64_t TIMEOUT_NS = 5000 * NS_PER_MS;
 constexpr uint8_t RUN_BIT = 0x80;     /* The event loop runs a little after the operation. */
 constexpr uint32_t SENT_MAX = 1024;   /* Frames of one poll: the largest window, and some more. */
 constexpr uint32_t TURNS_MAX = 20000; /* Of the event loop, to finish all work. */
-static const char SESSION[] = "fuzz";
+constexpr char SESSION[] = "fuzz";
 
 enum operation {
     OP_RUN,
@@ -160,11 +160,12 @@ static void check_copies(void)
     for (uint64_t offset = 0; offset < nodes_end(); offset++) {
         const struct nodes_record *stored = nodes_record(offset);
         uint64_t content;
-        if (stored->bytes >= sizeof content) {
-            memcpy(&content, stored->data, sizeof content);
-            ASSERT(content < APPENDS_MAX && allowed[content] > 0);
-            allowed[content]--;
+        if (stored->bytes < sizeof content) {
+            continue;
         }
+        memcpy(&content, stored->data, sizeof content);
+        ASSERT(content < APPENDS_MAX && allowed[content] > 0);
+        allowed[content]--;
     }
 }
 
@@ -634,13 +635,14 @@ static void end_in_calm(void)
     nodes_set_troubles(0);
     nodes_elect(1);
     finish_work();
-    if (!program.uses_lock && thole_reopen(program.client) == 0) {
-        const struct append like = {program.append_count, 5000, THOLE_ANY_OFFSET};
-        program.may_repeat = false;
-        if (offer(&like, 1, false)) {
-            finish_work();
-            ASSERT(program.last_reason == THOLE_NONE || program.last_reason == THOLE_FULL);
-        }
+    if (program.uses_lock || thole_reopen(program.client) != 0) {
+        return;
+    }
+    const struct append like = {program.append_count, 5000, THOLE_ANY_OFFSET};
+    program.may_repeat = false;
+    if (offer(&like, 1, false)) {
+        finish_work();
+        ASSERT(program.last_reason == THOLE_NONE || program.last_reason == THOLE_FULL);
     }
 }
 
