@@ -145,7 +145,6 @@ static uint8_t find_low_leader(const struct unavailable *unavailable)
         return 0;
     }
     const struct log_identity *log = unavailable->log;
-    ASSERT(log != nullptr);
     const uint8_t leader = find_named_leader(log);
     bool leads = leader != 0 && set_has(log_identity_naming(log, leader), leader);
     return leads && log->claims[leader].level < LEVEL_SERVED ? leader : 0;
@@ -254,7 +253,7 @@ void unavailable_explain(const struct config *config,
                   "its disk, or the node is overloaded. See `thole check -c %s`",
                   unavailable->busy_node, (unsigned long long)unavailable->busy_offset, waited,
                   name_quoted(file).text);
-    } else if (find_low_leader(unavailable) != 0) {
+    } else if (unavailable->log != nullptr && find_low_leader(unavailable) != 0) {
         const uint8_t leader = find_low_leader(unavailable);
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u leads at feature level %u, and has not completed the request within %s. "
