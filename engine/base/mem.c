@@ -209,5 +209,5 @@ void mem_print(const struct mem *mem, FILE *out)
                 allocation->count * allocation->bytes_each);
     }
     fprintf(out, "%-32s %10s   %10s   %14" PRIu64 " of %" PRIu64 "\n", "used, with alignment", "",
-            "", mem->used_bytes - gaps_bytes(mem), mem->bytes - MEM_GAPS_BYTES);
+            "", mem->used_bytes - gaps_bytes(mem), mem->bytes);
 }

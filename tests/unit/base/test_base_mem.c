@@ -109,7 +109,9 @@ static void print_lists_every_allocation_and_the_sum(void **state)
     assert_non_null(strstr(text, "apples                                    3 x        100 ="
                                  "            300\n"));
     assert_non_null(strstr(text, "pears "));
-    assert_non_null(strstr(text, " 381 of 16384\n"));
+    char sum[32];
+    (void)snprintf(sum, sizeof sum, " 381 of %zu\n", sizeof region);
+    assert_non_null(strstr(text, sum));
 }
 
 int main(void)
