@@ -109,6 +109,7 @@ class Kept(State):
             self.assertEqual(new.read(), lines)
 
     @harness.part("ci")
+    @harness.unsanitized("the leak detector does not work under strace")
     def test_the_state_ends_with_the_records_although_clients_go_on_during_the_backup(self):
         harness.need_programs("strace")
         old = self.one_node()
