@@ -52,6 +52,7 @@ class Largest(changing.Light):
         made.format()
         made.start()
         made.wait_healthy()
+        self.run_command("upgrade", "--yes")
         for number in range(VOTERS + 1, MEMBERS + 1):
             self.run_command("member add", self.launch(number).argument)
             made.enlist(made[number])
