@@ -1,4 +1,4 @@
-/* mem_gaps.h: the gaps by which AddressSanitizer tells the allocations of a region apart.
+/* mem_gaps.h: the gaps by which AddressSanitizer distinguishes the allocations of a region.
  *
  * The sanitizer takes a whole region for one object. So in its builds mem_alloc() leaves a poisoned
  * gap behind each allocation, and every region reserves MEM_GAPS_BYTES for these gaps. No

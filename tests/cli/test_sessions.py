@@ -1,5 +1,5 @@
 """`thole sessions`, the warnings of `thole check` about session names, and commands that meet old
-versions and low feature levels. The nodes are of this file, and answer as it tells them to.
+versions and low feature levels. The nodes are mocks, which this file defines.
 
 They speak docs/reference/wire.md. What real nodes answer is tested in
 tests/cluster/client/test_sessions.py.
