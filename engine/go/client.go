@@ -1,5 +1,6 @@
 package thole
 
+// #cgo CFLAGS: -fstack-protector-strong -fstack-clash-protection
 // #cgo pkg-config: libthole
 // #include <thole.h>
 import "C"
