@@ -5,7 +5,7 @@ This file has the names that most tests use. The other modules are imported by n
     commands                 commands that need no running cluster
     help_texts               the commands and flags that `--help` shows
     cluster, changing        nodes as processes, with append() and read(); members that change
-    keys                     key files, and clusters with keys
+    keys, key_files          key files; clients with other keys than their cluster's
     pods                     nodes that start unattended, with names and changing addresses
     records, library         commands that keep running; the Python binding
     archive                  archivers, and pieces that a test makes itself

@@ -117,6 +117,7 @@ def become_root_within():
 def main():
     """Run the cases of the calling file. If all skip, exit with 77 and end with their reasons."""
     become_root_within()
+    os.environ.pop("THOLE_KEYS", None)  # It would replace the keys of every test's cluster.
     _, sys.argv[1:] = PARSER.parse_known_args()
     if len(sys.argv) > 1 and not sys.argv[1].startswith("-"):
         harness.THOLE = os.path.abspath(sys.argv.pop(1))

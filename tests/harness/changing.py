@@ -37,14 +37,13 @@ class Cluster(cluster.Cluster):
     every start of a node. With a network, each new address is that of its next host."""
 
     node_keys = ""  # Further lines of each [node N].
-    cluster_keys = ""  # The same for [cluster].
 
-    def __init__(self, count=3, storage=None, raft=None, flags=(), groups=harness.GROUPS, net=None):
-        super().__init__(count=0, groups=groups, net=net)
+    def __init__(self, count=3, storage=None, raft=None, flags=(), groups=harness.GROUPS, net=None,
+                 keys=cluster.KEYS):
+        super().__init__(count=0, groups=groups, net=net, keys=keys)
         self.net = net
         self.settings = {"storage": {**SETTINGS["storage"], **(storage or {})},
                          "raft": {**SETTINGS["raft"], **(raft or {})}}
-        self.id = cluster.CLUSTER_ID
         self.places = {}  # By address.
         self.created = []
         self.flags = list(flags)
@@ -82,7 +81,7 @@ class Cluster(cluster.Cluster):
         other keys than the cluster's. A program that starts meanwhile reads a whole file."""
         path = os.path.join(self.folder, name)
         with open(path + ".new", "w", encoding="ascii") as out:
-            out.write(cluster.cluster_section(self.id, len(self.groups)) + self.cluster_keys)
+            out.write(self.cluster_section())
             for node in nodes:
                 out.write(f"[node {node.number}]\naddress = {node.address}\ndata = {node.data}\n")
                 out.write(self.node_keys)

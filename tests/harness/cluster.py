@@ -4,6 +4,7 @@ tests/harness/network.py, in a scratch folder beside the build.
 Starts, stops, kills and pauses only processes that it started itself; they die with it.
 """
 import base64
+import functools
 import json
 import os
 import re
@@ -12,12 +13,13 @@ import signal
 import subprocess
 
 import harness
-from harness import GROUPS, HERE, NET, PATIENCE_S, free_ports, thole, thread_states
+from harness import GROUPS, HERE, NET, PATIENCE_S, free_ports, key_files, thole, thread_states
 from harness.network import Network
 from harness.ports import GROUP_STEP
 
 CLUSTER_ID = "9f3c0a4e5b6d7788"
 PORT = 7001  # Of every node that has a namespace of its own.
+KEYS = ()  # The lines of the key file, unless a test names others.
 
 # The [raft] keys of a cluster. With STEADY a busy host does not change the leader. HASTY has the
 # program's defaults: for cases that tolerate an election at any time, or that need many.
@@ -201,10 +203,6 @@ class Group(Log):
         return found
 
 
-def cluster_section(cluster_id, groups):
-    return f"[cluster]\nid = {cluster_id}\n" + (f"groups = {groups}\n" if groups > 1 else "")
-
-
 def prepare_host(net: Network, name: str, groups: int) -> tuple[str, harness.Place]:
     """Give a host the queues that a node needs. Returns the address and the place of that node."""
     if groups > 1 and NET and NET.startswith("af_xdp"):
@@ -219,13 +217,23 @@ class Cluster(Log):
     `home`, which is to be out of every cut. `data` names the data folders or devices of the nodes,
     where they are not those of this cluster's own folder. `raft` is the text of the [raft] keys,
     and `extra` follows it. `path` is the file with all `groups`.
+
+    `keys` are the lines of `keys_path`, the file `cluster.keys` that nodes and clients find beside
+    the configuration. With None the configuration says `keys = none`, which is only for tests whose
+    subject needs plain frames. With no lines there is neither that setting nor a key file.
     """
 
     def __init__(self, count=3, durability="dsync", extra="", storage="",
-                 size="32MiB", segment="1MiB", net=None, data=None, raft=STEADY, groups=GROUPS):
+                 size="32MiB", segment="1MiB", net=None, data=None, raft=STEADY, groups=GROUPS,
+                 keys=KEYS):
         self.groups = [Group(self, number) for number in range(groups)]
         self.folder = harness.scratch_folder()
         self.path = os.path.join(self.folder, "cluster.ini")
+        self.id = CLUSTER_ID
+        self.keys_path = os.path.join(self.folder, "cluster.keys")
+        self.keys_setting = "keys = none\n" if keys is None else ""
+        if keys:
+            key_files.write(self.keys_path, keys)
         if net is None:
             self.place = HERE
             self.nodes = [Node(self, number, f"127.0.0.1:{port}", HERE)
@@ -237,7 +245,7 @@ class Cluster(Log):
         for node in self.nodes:
             node.data = node.data if data is None else data[node.number - 1]
         with open(self.path, "w", encoding="ascii") as out:
-            out.write(cluster_section(CLUSTER_ID, groups))
+            out.write(self.cluster_section())
             for node in self.nodes:
                 out.write(f"[node {node.number}]\naddress = {node.address}\n"
                           f"data = {f'n{node.number}' if data is None else node.data}\n")
@@ -248,6 +256,19 @@ class Cluster(Log):
 
     def __getitem__(self, number):
         return self.nodes[number - 1]
+
+    def cluster_section(self):
+        groups = f"groups = {len(self.groups)}\n" if len(self.groups) > 1 else ""
+        return f"[cluster]\nid = {self.id}\n{groups}{self.keys_setting}"
+
+    @functools.cached_property
+    def plain_path(self):
+        """A copy of the configuration with `keys = none`."""
+        with open(self.path, encoding="ascii") as file:
+            text = re.sub(r"(?m)^keys = .*\n", "", file.read())
+        with open(os.path.join(self.folder, "plain.ini"), "w", encoding="ascii") as out:
+            out.write(text.replace("[cluster]\n", "[cluster]\nkeys = none\n"))
+        return out.name
 
     def close(self):
         for node in self.nodes:

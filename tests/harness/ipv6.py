@@ -66,7 +66,7 @@ class Cluster(changing.Cluster):
 
     def use_keys(self):
         keys.write(os.path.join(self.folder, "cluster.keys"), keys.ALL)
-        self.cluster_keys = "keys = cluster.keys\n"
+        self.keys_setting = "keys = cluster.keys\n"
         self.write_all()
 
 
