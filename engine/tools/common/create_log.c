@@ -2,9 +2,9 @@
 #define _GNU_SOURCE /* renameat2 */
 #include "engine/tools/common/create_log.h"
 
-#include "engine/base/text/name.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/new_file.h"
 #include "engine/tools/common/tool_disk.h"
 #include "storage/kernel/disk_content.h"
 #include "storage/recovery/former_log.h"
@@ -12,7 +12,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -170,40 +169,11 @@ clear_path(const char *data, const char *path, uint64_t bytes, bool force, struc
 
 /* ---- Creation. ---- */
 
-/* Root gives a new file or folder to the owner of the folder above it, so that the node's user can
- * open what `sudo` has made. A folder like /tmp is for all users. The owner may have replaced it by
- * a link meanwhile. */
-static void give_to_owner(const char *path, mode_t type)
-{
-    char copy[PATH_MAX + NAME_MAX];
-    char name[PATH_MAX + NAME_MAX];
-    struct stat above;
-    struct stat made;
-    (void)snprintf(copy, sizeof copy, "%s", path);
-    (void)snprintf(name, sizeof name, "%s", path);
-    int folder = geteuid() == 0 ? open(dirname(copy), O_PATH | O_CLOEXEC) : -1;
-    if (folder < 0) {
-        return;
-    }
-    int fd = openat(folder, basename(name), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    if (fd >= 0 && fstat(folder, &above) == 0 && above.st_uid != 0 &&
-        (above.st_mode & S_IWOTH) == 0 && fstat(fd, &made) == 0 &&
-        (made.st_mode & S_IFMT) == type && (type == S_IFDIR || made.st_nlink == 1) &&
-        (fchown(fd, above.st_uid, above.st_gid) != 0 || fsync(fd) != 0)) {
-        fprintf(stderr, "warning: cannot give %s to the owner of its folder: %s\n",
-                name_shown(path).text, strerror(errno));
-    }
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    (void)close(folder);
-}
-
 static int make_owned_folder(const char *path)
 {
     int result = mkdir(path, 0755);
     if (result == 0) {
-        give_to_owner(path, S_IFDIR);
+        new_file_give_to_owner(path, S_IFDIR);
     }
     return result;
 }
@@ -255,7 +225,7 @@ int create_log_from(const char *path, const struct log_source *source, struct fa
     }
     result = source->write(source->context, part, fault);
     if (result == 0 && !device) {
-        give_to_owner(part, S_IFREG);
+        new_file_give_to_owner(part, S_IFREG);
     }
     if (result == 0 && !device &&
         (renameat2(AT_FDCWD, part, AT_FDCWD, path, RENAME_NOREPLACE) != 0 ||

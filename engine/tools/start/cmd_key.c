@@ -1,30 +1,19 @@
 /* cmd_key.c: `thole key new`: make a key, and print it or add it to a key file. */
-#define _DEFAULT_SOURCE /* getrandom() */
 #include "engine/tools/common/command.h"
 
-#include "engine/base/min_max.h"
 #include "engine/base/text/name.h"
-#include "engine/keys/key_file.h"
 #include "engine/keys/key_text.h"
-#include "engine/os/file.h"
+#include "engine/tools/common/key_store.h"
+#include "engine/tools/common/new_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <sys/random.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 struct key_new {
     const char *name;
     uint32_t role; /* 0 is NIC_ROLE_READER. */
     const char *output;
-};
-
-/* In memory that no core dump contains. */
-struct new_key {
-    struct seal_key key;
-    char text[1 + KEY_LINE_BYTES]; /* A newline, and then the line. */
 };
 
 static const struct option_row key_new_options[] = {
@@ -44,106 +33,49 @@ static int key_new_check(void *arguments, struct fault *fault)
                                            : option_refuse(fault, "NAME must be " KEY_NAME_FORM);
 }
 
-/* Returns 0 or -errno. */
-static int write_all(int fd, const char *text, uint32_t bytes)
-{
-    while (bytes > 0) {
-        ssize_t written = write(fd, text, bytes);
-        if (written < 0 && errno != EINTR) {
-            return -errno;
-        }
-        text += max_i64(written, 0);
-        bytes -= written > 0 ? (uint32_t)written : 0;
-    }
-    return 0;
-}
-
-/* Append the line to the open file, if that is a valid key file with room for it. A failure leaves
- * the file as it was. Returns 0 or -errno. */
 static int
-append_line(int fd, const char *path, struct new_key *new, uint32_t bytes, struct fault *fault)
+add_to_file(const struct key_new *command, const struct key_lines *lines, struct fault *fault)
 {
-    struct key_file file;
-    if (key_file_open(&file, path, KEY_HOLDER_NONE, fault) != 0) {
-        return fault_errno(fault);
-    }
-    uint32_t old_bytes = file.text_bytes;
-    uint32_t gap_bytes = old_bytes > 0 && file.text[old_bytes - 1] != '\n';
-    bool is_full =
-        file.keys->count == KEYS_MAX || old_bytes + gap_bytes + bytes > KEY_FILE_BYTES_MAX;
-    key_file_close(&file);
-    if (is_full) {
-        return fault_set(fault, FAULT_USAGE,
-                         "%.200s has no room for a further key: the limits are %u keys and %u KiB. "
-                         "Remove unused lines",
-                         path, KEYS_MAX, KEY_FILE_BYTES_MAX >> 10);
-    }
-    new->text[0] = '\n';
-    int result = write_all(fd, new->text + 1 - gap_bytes, gap_bytes + bytes);
-    if (result == 0) {
-        result = fsync(fd) != 0 ? -errno : file_sync_entry(path);
+    struct key_store store;
+    int result = key_store_open(&store, command->output, KEY_HOLDER_NONE, fault);
+    if (result == -EROFS) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot write the key file %.200s: %s. Leave out --output, and add the printed "
+                  "line to the original of this mount",
+                  command->output, strerror(EROFS));
     }
     if (result != 0) {
-        (void)!ftruncate(fd, old_bytes);
-        return fault_set(fault, FAULT_ENVIRONMENT, "cannot write the key file %.200s: %s", path,
-                         strerror(-result));
+        return result;
     }
-    return 0;
+    result = key_store_append(&store, lines, fault);
+    key_store_close(&store);
+    if (result == 0) {
+        fprintf(stderr, "added the key %s with the role %s to %s\n", command->name,
+                key_role_names[NIC_ROLE_READER + command->role], name_shown(command->output).text);
+    }
+    return result;
 }
 
-static int add_to_file(const char *path, struct new_key *new, uint32_t bytes, struct fault *fault)
+static int print_line(const struct key_lines *lines, struct fault *fault)
 {
-    int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY,
-                  S_IRUSR | S_IWUSR);
-    if (fd < 0) {
-        return fault_set(
-            fault, FAULT_ENVIRONMENT, "cannot write the key file %.200s: %s%s", path,
-            strerror(errno),
-            errno == EROFS
-                ? ". Leave out --output, and add the printed line to the original of this mount"
-                : "");
-    }
-    if (append_line(fd, path, new, bytes, fault) == 0) {
-        fprintf(stderr, "added the key %s with the role %s to %s\n", new->key.name,
-                key_role_names[new->key.role], name_shown(path).text);
-    }
-    (void)close(fd);
-    return fault_errno(fault);
-}
-
-/* It avoids stdio, whose buffer would keep the secret. */
-static int print_line(const struct new_key *new, uint32_t bytes, struct fault *fault)
-{
-    int result = write_all(STDOUT_FILENO, new->text + 1, bytes);
+    int result = new_file_write_all(STDOUT_FILENO, lines->text, lines->bytes);
     return result == 0 ? 0
                        : fault_set(fault, FAULT_ENVIRONMENT, "cannot write to stdout: %s",
                                    strerror(-result));
 }
 
-static int make_key(const struct key_new *command, struct new_key *new, struct fault *fault)
-{
-    (void)snprintf(new->key.name, sizeof new->key.name, "%s", command->name);
-    new->key.role = NIC_ROLE_READER + command->role;
-    if (getrandom(new->key.secret, KEY_SECRET_BYTES, 0) != KEY_SECRET_BYTES) {
-        return fault_set(fault, FAULT_ENVIRONMENT, "the kernel gives no random bytes: %s",
-                         strerror(errno));
-    }
-    uint32_t bytes = key_text_write(&new->key, new->text + 1);
-    bool prints = command->output == NULL || strcmp(command->output, "-") == 0;
-    return prints ? print_line(new, bytes, fault) : add_to_file(command->output, new, bytes, fault);
-}
-
 static int key_new_run(void *arguments)
 {
+    const struct key_new *command = arguments;
     struct fault fault = {0};
-    struct mem mem;
-    if (mem_open_secret(&mem, sizeof(struct new_key)) != 0) {
-        fault_set(&fault, FAULT_ENVIRONMENT, "no memory for a key");
-        return command_fail(&fault);
+    struct key_lines lines = {0};
+    int result = key_lines_draw(&lines, command->name, NIC_ROLE_READER + command->role, &fault);
+    if (result == 0) {
+        bool prints = command->output == nullptr || strcmp(command->output, "-") == 0;
+        result = prints ? print_line(&lines, &fault) : add_to_file(command, &lines, &fault);
     }
-    int code = make_key(arguments, mem_alloc(&mem, "key", 1, sizeof(struct new_key), 64), &fault);
-    mem_close(&mem);
-    return code != 0 ? command_fail(&fault) : 0;
+    key_lines_close(&lines);
+    return result != 0 ? command_fail(&fault) : 0;
 }
 
 const struct command command_key_new = {
