@@ -270,6 +270,11 @@ class Cluster(Log):
             out.write(text.replace("[cluster]\n", "[cluster]\nkeys = none\n"))
         return out.name
 
+    def give_to_nobody(self):
+        """Let the user of harness.NOBODY own the folder and the key file."""
+        for path in self.folder, self.keys_path:
+            os.chown(path, 65534, 65534)
+
     def close(self):
         for node in self.nodes:
             if node.process is not None:
