@@ -8,10 +8,12 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <libgen.h>
+#include <linux/limits.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define NUMBER_BYTES     32u
@@ -180,13 +182,95 @@ int file_close_written(FILE *file)
     return -error;
 }
 
+/* The folder that contains `path`. A path that is too long stays, and the kernel refuses it. */
+static const char *folder_of(const char *path, char room[PATH_MAX])
+{
+    return (size_t)snprintf(room, PATH_MAX, "%s", path) < PATH_MAX ? dirname(room) : path;
+}
+
 int file_sync_entry(const char *path)
 {
-    char folder[PATH_MAX];
-    errno = ENAMETOOLONG;
-    bool fits = (size_t)snprintf(folder, sizeof folder, "%s", path) < sizeof folder;
-    int fd = fits ? open(dirname(folder), O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    char room[PATH_MAX];
+    int fd = open(folder_of(path, room), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return finish(fd, fd >= 0 && fsync(fd) == 0);
+}
+
+/* ---- The rights of files with records. ---- */
+
+/* In a mode that is open to all, the group's right comes from a umask, not from the operator. */
+static bool is_given_to_group(mode_t mode)
+{
+    return (mode & (S_IRGRP | S_IRWXO)) == S_IRGRP;
+}
+
+/* In a folder such as /tmp, any user may have created the file in order to receive the records. */
+static bool may_be_planted(const char *path, const struct stat *file)
+{
+    char room[PATH_MAX];
+    struct stat folder;
+    return file->st_uid != geteuid() &&
+           (stat(folder_of(path, room), &folder) != 0 || (folder.st_mode & S_IWOTH) != 0);
+}
+
+static mode_t read_umask(void)
+{
+    mode_t mask = umask(S_IRWXG | S_IRWXO);
+    (void)umask(mask);
+    return mask;
+}
+
+int file_make_private(int fd)
+{
+    struct stat file;
+    if (fstat(fd, &file) != 0) {
+        return -errno;
+    }
+    return (file.st_mode & S_IRWXO) == 0 || fchmod(fd, file.st_mode & S_IRWXU) == 0 ? 0 : -errno;
+}
+
+int file_inherit_rights(int fd, const char *old_path, bool *loses_readers)
+{
+    struct stat old;
+    struct stat made;
+    *loses_readers = false;
+    if (stat(old_path, &old) != 0) {
+        return errno == ENOENT ? 0 : -errno;
+    }
+    if (fstat(fd, &made) != 0) {
+        return -errno;
+    }
+    if (made.st_mode == old.st_mode && (made.st_mode & ~(S_IFMT | FILE_MODE_GROUP)) != 0) {
+        return 0; /* The filesystem, such as FAT, gives all files one mode and one owner. */
+    }
+    bool is_trusted = !may_be_planted(old_path, &old);
+    mode_t mode = made.st_mode & old.st_mode & S_IRWXU;
+    if (is_trusted && is_given_to_group(old.st_mode) && (read_umask() & S_IRGRP) == 0) {
+        *loses_readers = made.st_gid != old.st_gid && fchown(fd, (uid_t)-1, old.st_gid) != 0;
+        mode |= *loses_readers ? 0 : S_IRGRP;
+    }
+    /* With an access control list, the group's bits only limit the entries of that list. */
+    if (((mode & S_IRGRP) != 0 && file_copy_access_list(fd, old_path) != 0) ||
+        fchmod(fd, mode) != 0) {
+        return -errno;
+    }
+    /* Only root may give a file away. Any other user owns the new one, as with every editor. */
+    bool has_owner =
+        !is_trusted || made.st_uid == old.st_uid || fchown(fd, old.st_uid, (gid_t)-1) == 0;
+    return has_owner || errno == EPERM || errno == EINVAL ? 0 : -errno;
+}
+
+int file_copy_access_list(int fd, const char *from_path)
+{
+    static const char name[] = "system.posix_acl_access";
+    char list[XATTR_SIZE_MAX];
+    ssize_t bytes = getxattr(from_path, name, list, sizeof list);
+    if (bytes >= 0) {
+        return fsetxattr(fd, name, list, (size_t)bytes, 0) == 0 ? 0 : -errno;
+    }
+    if (errno == ENODATA && fremovexattr(fd, name) == 0) { /* Its folder may have given it one. */
+        return 0;
+    }
+    return errno == ENODATA || errno == ENOTSUP ? 0 : -errno;
 }
 
 /* ---- Folders. ---- */

@@ -1,4 +1,5 @@
-/* file.h: small files, such as those of /proc and /sys; files read line by line; and folders.
+/* file.h: small files, such as those of /proc and /sys; files read line by line; the rights of
+ * files with records; and folders.
  *
  * A function that ends with `format, ...` builds the path as printf() does. A file or folder that
  * cannot be opened reads as an empty one. Not for the data path.
@@ -13,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/types.h>
 
 #define FILE_LINE_BYTES    8192u /* A longer line is returned in parts. */
 #define FILE_LINES_MAX     (1u << 24)
@@ -69,6 +71,23 @@ MUST_USE int file_close_written(FILE *file);
 
 /* Make the entry of `path` in its folder durable, after it was created or renamed. */
 MUST_USE int file_sync_entry(const char *path);
+
+/* ---- The rights of files with records. Other users get none, and a group may read only a file
+ * that is closed to other users. These return 0, or -errno with errno set too. ---- */
+
+constexpr mode_t FILE_MODE_PRIVATE = 0600;
+constexpr mode_t FILE_MODE_GROUP = 0640;
+
+/* Close a regular file that existed before to other users. */
+MUST_USE int file_make_private(int fd);
+
+/* Give a new private file the owner and the readers of the file at `old_path`, which it will
+ * replace. It gets no right that the old one lacks, or that the umask forbids. Without an old file
+ * it stays as it is. `*loses_readers`: this user may not give it to the old one's group. */
+MUST_USE int file_inherit_rights(int fd, const char *old_path, bool *loses_readers);
+
+/* Give a file the access control list of another one, or none if that has none. */
+MUST_USE int file_copy_access_list(int fd, const char *from_path);
 
 /* ---- Folders. ---- */
 

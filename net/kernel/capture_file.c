@@ -4,6 +4,7 @@
 
 #include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
+#include "engine/os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -56,7 +57,8 @@ bool capture_file_parse(const char *text, struct capture_file *file)
 int capture_file_open(struct capture_file *file, struct fault *fault)
 {
     ASSERT(file->fd < 0);
-    int fd = open(file->path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0644);
+    int fd =
+        open(file->path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, FILE_MODE_PRIVATE);
     struct stat status;
     if (fd < 0 || fstat(fd, &status) != 0) {
         int error = errno;
@@ -82,6 +84,12 @@ int capture_file_open(struct capture_file *file, struct fault *fault)
                   "cannot capture into %.200s: it is not empty. Rename it (`mv %s %s.old`), or "
                   "name another file",
                   file->path, name_path(file->path).text, name_path(file->path).text);
+    } else if (file_make_private(fd) != 0) {
+        error = errno;
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot capture into %.200s: all users have access to it, and its mode cannot be "
+                  "changed: %s. Name another file",
+                  file->path, strerror(error));
     }
     if (error != 0) {
         (void)close(fd);

@@ -24,8 +24,8 @@ struct capture_file {
  * CAPTURE_*. */
 MUST_USE bool capture_file_parse(const char *text, struct capture_file *file);
 
-/* Open the file for writing, create it if it does not exist, and lock it. Returns 0, or -errno with
- * `fault` set, also if the file is not empty or another process captures into it. */
+/* Open or create the file, lock it, and make it private. Returns 0, or -errno with `fault` set,
+ * also if the file is not empty or another process captures into it. */
 MUST_USE int capture_file_open(struct capture_file *file, struct fault *fault);
 
 /* Empty the file after a start that failed, so that the next one can use it. */

@@ -87,6 +87,7 @@ int disk_replace_begin(const struct disk_replacement *replacement,
         return fail("open", replacement->new_path, fault);
     }
     if (fchown(fd, old->st_uid, old->st_gid) != 0 || !attributes_copy(replacement->path, fd) ||
+        file_copy_access_list(fd, replacement->path) != 0 ||
         fchmod(fd, old->st_mode & ALLPERMS) != 0 || fsync(fd) != 0) {
         result = fail("give a new file the owner and permissions of", replacement->path, fault);
     }

@@ -69,6 +69,7 @@ python_tests += {
   'cluster_partitions': ['replication/test_partitions.py', ['ci', 'asan'], {'priority': 20}],
   'cluster_ports': ['net/test_ports.py', ['default', 'asan', 'tsan'], {'priority': 10}],
   'cluster_positions': ['client/test_positions.py', ['default', 'asan'], {'priority': 10}],
+  'cluster_private_copies': ['tools/test_private_copies.py', ['default', 'asan'], {'priority': 10}],
   'cluster_processes': ['node/test_processes.py', ['default', 'asan', 'tsan'], {'priority': 10}],
   'cluster_python': ['python/test_python.py', ['default'], {'priority': 10}],
   'cluster_reads': ['client/test_reads.py', ['default', 'asan'], {'priority': 10}],

@@ -1,6 +1,7 @@
 /* backup_output.h: opens stdout or a file for a backup. The file gets its name when it is complete.
  * Until then it is locked, so only one backup at a time writes to a path. The files of several
- * groups get their names together, so a backup that fails leaves the older set whole.
+ * groups get their names together, so a backup that fails leaves the older set whole. A
+ * file is private from its creation, and inherits the readers of the one that it replaces.
  *
  * An older backup that reaches a higher offset, belongs to another log, or has a state that the new
  * one lacks is not replaced unless the caller asks for it: it may be the last copy. Does not know
@@ -73,6 +74,10 @@ MUST_USE int backup_output_open(struct backup_output *output,
                                 const char *path,
                                 const struct backup_extent *extent,
                                 struct fault *fault);
+
+/* The same for a piece of an archive, which the group may read too. */
+MUST_USE int
+backup_output_open_piece(struct backup_output *output, const char *path, struct fault *fault);
 
 /* Discard what `writer` has written. False: that is impossible, as when stdout has some of it. */
 MUST_USE bool backup_output_rewind(struct backup_output *output,
