@@ -27,6 +27,7 @@ class GuestCluster:
         self.guests = [Guest(name, folder, self.segment.enter, image, options) for name in guests]
         self.config = folder / "cluster.ini"
         self.config.write_text(self.text(lambda name: folder / name))
+        self.keys = folder / "cluster.keys"
 
     def check(self, command):
         """Run a command that must succeed. Returns its output."""
@@ -61,6 +62,7 @@ class GuestCluster:
         return self.client(*command, "-c", self.config, *choice)
 
     def format(self):
+        self.check([self.thole, "key", "new", "nodes", "node", "--output", self.keys])
         for number in range(1, len(self.names) + 1):
             self.check([self.thole, "format", "-c", self.config, "--node", str(number)])
 
@@ -71,6 +73,8 @@ class GuestCluster:
         for guest in guests:
             guest.wait()
             guest.write("/etc/cluster.ini", self.text(lambda name: self.machine.log_device))
+            guest.write("/etc/cluster.keys", self.keys.read_text())
+            guest.run("chmod 600 /etc/cluster.keys")
             for command in self.machine.disk_commands() + self.machine.card_commands():
                 guest.run(command)
             self.prepare_kernel(guest)

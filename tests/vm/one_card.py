@@ -1,4 +1,4 @@
-"""Guests with one NIC, which a node with keys shares with a TCP connection of the kernel.
+"""Guests with one NIC, which a node shares with a TCP connection of the kernel.
 
 The node of the second guest has a macvlan above a bond of that NIC, and that of the third guest
 has its kernel's address."""
@@ -20,22 +20,14 @@ class OneCardCluster(GuestCluster):
     def __init__(self, *arguments):
         super().__init__(*arguments)
         self.connections = {}
-        self.keys = self.check([self.thole, "key", "new", "nodes", "node"])
-        (self.folder / "keys").touch(0o600)
-        (self.folder / "keys").write_text(self.keys)
-
-    def text(self, data):
-        return super().text(data).replace("[cluster]\n", "[cluster]\nkeys = keys\n")
 
     def kernel_address(self, number: int) -> str:
         return "10.77.0.3" if number == 3 else super().kernel_address(number)
 
     def prepare_kernel(self, guest):
-        guest.write("/etc/keys", self.keys)
         address = self.kernel_address(guest.number)
         interface, commands = ("bond0", BOND) if guest.number == 2 else ("node", [])
-        for command in [*commands, "chmod 600 /etc/keys",
-                        f"ip address add {address}/24 dev {interface}",
+        for command in [*commands, f"ip address add {address}/24 dev {interface}",
                         f"ip route add default via {self.segment.addresses['home']}",
                         "nc -l -p 22 -e cat >/dev/null 2>&1 &",
                         "until netstat -ltn | grep -q :22; do sleep 1; done"]:

@@ -180,7 +180,7 @@ def parse():
                         help="Raft groups, each with a queue pair and a disk of its own (1)")
     parser.add_argument("--rss", action="store_true", help="a virtio NIC that offers RSS")
     parser.add_argument("--one-card", action="store_true",
-                        help="nodes with keys on af_xdp share the only NIC with their kernels")
+                        help="nodes on af_xdp share the only NIC with their kernels")
     parser.add_argument("--numa", action="store_true",
                         help="guests with two NUMA nodes, and the NIC on the second")
     parser.add_argument("--no-measure", action="store_true", help="leave the measurements out")
