@@ -60,7 +60,7 @@ static int add_port(struct port_set *set, const struct config *cluster, struct f
     }
     set->count++;
     const struct port_owner owner = {.cluster = cluster->cluster};
-    return port_keys_load(nic, key_file_path(cluster), owner, fault);
+    return port_keys_load(nic, key_file_client_path(cluster), owner, fault);
 }
 
 static int fail_to_watch(struct fault *fault)

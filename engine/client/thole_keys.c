@@ -47,7 +47,9 @@ static void make_path_absolute(struct thole_keys *keys)
 
 int thole_keys_open(struct thole *client, const char *key, struct fault *fault)
 {
-    const char *path = key_file_path(&client->config);
+    const struct key_choice choice = key_file_choose(&client->config);
+    const char *path = choice.path;
+    client->keys.origin = choice.origin;
     if (key != NULL || path == NULL) {
         return key == NULL ? 0 : load_text(client, key, fault);
     }
@@ -59,7 +61,8 @@ int thole_keys_open(struct thole *client, const char *key, struct fault *fault)
     memcpy(client->keys.path, path, strlen(path) + 1);
     make_path_absolute(&client->keys);
     client->keys.stamp = key_file_stamp(path);
-    return port_keys_load(&client->nic, path, owner_of(client), fault);
+    return port_keys_load(&client->nic, key_file_client_path(&client->config), owner_of(client),
+                          fault);
 }
 
 int thole_set_key(struct thole *client, const char *key)
@@ -201,7 +204,8 @@ bool thole_was_denied(const struct thole *client, struct fault *fault)
         group_tally_explain(&groups->tally, groups->choice.count,
                             client->counts_by_file ? client->path : NULL, fault);
     } else if (denial_is_final(&client->keys.final)) {
-        denial_explain(&client->keys.final, path_of(client), fault);
+        denial_explain(&client->keys.final,
+                       (struct key_choice){client->keys.origin, path_of(client)}, fault);
     } else {
         return false;
     }

@@ -271,10 +271,34 @@ static void set_key_file(struct parse *parse, const struct config_line *line)
     } else if (needs_shell(value)) {
         refuse(parse, parse->line, "`keys = %.60s`: %c is not expanded: write the whole path",
                value, value[0]);
-    } else if (value[0] == '\0' || !join_path(parse, value, path) ||
-               !config_key_set(parse->config, NULL, CONFIG_KEY_KEYS, path)) {
+    } else if (value[0] == '\0' || config_keys_seem_off(value)) {
+        refuse(parse, parse->line,
+               "`keys = %.60s`: write `keys = " CONFIG_KEYS_OFF "` to turn keys off, or the path "
+               "of the key file, e.g. ./%.60s",
+               value, value[0] == '\0' ? CONFIG_KEYS_DEFAULT : value);
+    } else if (!join_path(parse, value, path) ||
+               !config_key_set(parse->config, NULL, CONFIG_KEY_KEYS,
+                               config_keys_are_off(value) ? value : path)) {
         refuse(parse, parse->line, "`keys = %.60s`: must be %s, including the folder of this file",
                value, config_key_form(CONFIG_KEY_KEYS));
+    }
+}
+
+/* Whether a path such as /dev/stdin or /dev/fd/63 names an open file, which has no neighbours. */
+static bool is_descriptor(const char *path)
+{
+    const char *name = strrchr(path, '/');
+    bool is_special = strncmp(path, "/dev/", 5) == 0 || strncmp(path, "/proc/", 6) == 0;
+    return is_special && (name == path + strlen("/dev") || strncmp(name - 3, "/fd", 3) == 0);
+}
+
+/* A path that is too long is no error, because only a node needs the file. */
+static void choose_key_file(const struct parse *parse)
+{
+    char path[PATH_MAX];
+    if (parse->key_lines[0][CONFIG_KEY_KEYS] == 0 && !is_descriptor(parse->path) &&
+        join_path(parse, CONFIG_KEYS_DEFAULT, path)) {
+        (void)!config_key_set(parse->config, NULL, CONFIG_KEY_KEYS, path);
     }
 }
 
@@ -545,6 +569,7 @@ static int parse_text(struct parse *parse, struct config_slice all)
     }
     parse->line = text.line == 0 ? 1 : text.line;
     if (parse->fault_line == 0) {
+        choose_key_file(parse);
         choose_listen_ports(config);
         check_nodes(parse);
         check_groups(parse);

@@ -25,6 +25,9 @@
 #define CONFIG_VALUE_BYTES    1024u /* The text of one value. */
 #define GROUPS_MAX            64u
 
+#define CONFIG_KEYS_DEFAULT "cluster.keys" /* Beside the configuration. */
+#define CONFIG_KEYS_OFF     "none"
+
 enum config_durability { CONFIG_DSYNC, CONFIG_MEMORY };
 
 /* In the order of the table in docs/reference/configuration.md. */
@@ -75,8 +78,11 @@ struct config_node {
 
 struct config {
     uint64_t cluster;
-    uint32_t group_count;         /* 1 to GROUPS_MAX. */
-    char keys[CONFIG_PATH_BYTES]; /* The path of the key file, like that of `data`; "": none. */
+    uint32_t group_count; /* 1 to GROUPS_MAX. */
+    /* The path of the key file, like that of `data`. It is that of CONFIG_KEYS_DEFAULT unless
+     * `given` has the key. "": keys are off, or the configuration is in no folder. */
+    char keys[CONFIG_PATH_BYTES];
+    bool has_keys_off;
     uint32_t node_count;
     struct config_node nodes[NODES_MAX]; /* Ascending by id. */
     char spec[CONFIG_SPEC_BYTES];
@@ -149,6 +155,11 @@ config_check_voters(const struct config *config, const char *path, struct fault 
 
 /* The configuration of a cluster of N nodes in one process, which are connected by a ring. */
 void config_default_local(struct config *config, uint32_t node_count);
+
+/* Whether a value of `keys` or of its variable is CONFIG_KEYS_OFF; and whether it is another word
+ * with that meaning, such as `off`. */
+bool config_keys_are_off(const char *value);
+bool config_keys_seem_off(const char *value);
 
 /* The name of a key, and the name of its section: "node" for [node N]. */
 const char *config_key_name(enum config_key key);

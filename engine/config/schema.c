@@ -4,6 +4,7 @@
 #include "engine/base/text/ascii.h"
 #include "engine/base/text/units.h"
 #include "engine/config/host_names.h"
+#include "engine/config/text.h"
 #include "net/address.h"
 #include "net/spec.h"
 
@@ -58,7 +59,7 @@ static const struct {
     [CONFIG_KEY_GROUPS] = {"groups", CONFIG_SECTION_CLUSTER, VALUE_GROUPS, "a number from 1 to 64",
                            .preset = "1", .omits_default = true},
     [CONFIG_KEY_KEYS] = {"keys", CONFIG_SECTION_CLUSTER, VALUE_KEYS,
-                         "a path shorter than 512 bytes", .omits_default = true},
+                         "`none`, or a path shorter than 512 bytes", .omits_default = true},
     [CONFIG_KEY_ADDRESS] = {"address", CONFIG_SECTION_NODE, VALUE_ADDRESS,
                             "IPV4:PORT, [IPV6]:PORT or HOST:PORT, e.g. 127.0.0.1:7001"},
     [CONFIG_KEY_LISTEN] = {"listen", CONFIG_SECTION_NODE, VALUE_LISTEN,
@@ -359,6 +360,29 @@ static bool read_path(const char *path, char out[CONFIG_PATH_BYTES])
     return true;
 }
 
+static bool is_word(const char *value, const char *word)
+{
+    return config_name_is((struct config_slice){value, (uint32_t)strlen(value)}, word);
+}
+
+bool config_keys_are_off(const char *value)
+{
+    return is_word(value, CONFIG_KEYS_OFF);
+}
+
+bool config_keys_seem_off(const char *value)
+{
+    return is_word(value, "off") || is_word(value, "no") || is_word(value, "false") ||
+           is_word(value, "0") || is_word(value, "disabled");
+}
+
+static bool read_keys(const char *value, struct config *config)
+{
+    config->has_keys_off = config_keys_are_off(value);
+    config->keys[0] = '\0';
+    return config->has_keys_off || read_path(value, config->keys);
+}
+
 bool config_key_set(struct config *config,
                     struct config_node *node,
                     enum config_key key,
@@ -396,7 +420,7 @@ bool config_key_set(struct config *config,
         ASSERT(node != NULL);
         return read_path(value, node->data);
     case VALUE_KEYS:
-        return read_path(value, config->keys);
+        return read_keys(value, config);
     }
     return false;
 }
@@ -461,7 +485,8 @@ const char *config_key_value(const struct config *config,
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%u", config->group_count);
         break;
     case VALUE_KEYS:
-        (void)snprintf(text, CONFIG_VALUE_BYTES, "%s", config->keys);
+        (void)snprintf(text, CONFIG_VALUE_BYTES, "%s",
+                       config->has_keys_off ? CONFIG_KEYS_OFF : config->keys);
         break;
     case VALUE_ADDRESS:
         write_address(node, text);

@@ -7,6 +7,7 @@
 #define ENGINE_KEYS_DENIAL_H
 
 #include "engine/base/fault.h"
+#include "engine/keys/key_file.h"
 #include "engine/seal/seal.h"
 #include "engine/wire/wire.h"
 
@@ -39,7 +40,7 @@ static inline bool denial_is_final(const struct denial *denial)
            refusal->latest_ns - refusal->since_ns >= DENIAL_NS;
 }
 
-/* Set FAULT_DENIED with cause and remedy. `path` is that of the client's key file, or NULL. */
-void denial_explain(const struct denial *denial, const char *path, struct fault *fault);
+/* Set FAULT_DENIED with cause and remedy. `keys` has no path if the program gave the key. */
+void denial_explain(const struct denial *denial, struct key_choice keys, struct fault *fault);
 
 #endif

@@ -13,19 +13,100 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #define SECRET_ADVICE "For a Secret of Kubernetes set `defaultMode: 0440`, and `fsGroup` in the pod"
 
-const char *key_file_path(const struct config *config)
+/* ---- Finding. ---- */
+
+struct key_choice key_file_choose(const struct config *config)
 {
     const char *variable = secure_getenv(KEYS_VARIABLE);
-    if (variable != NULL && variable[0] != '\0') {
-        return variable;
+    bool has_variable = variable != nullptr && variable[0] != '\0';
+    if (has_variable ? config_keys_are_off(variable) : config != nullptr && config->has_keys_off) {
+        return (struct key_choice){.origin = KEY_ORIGIN_OFF};
     }
-    return config != NULL && config->keys[0] != '\0' ? config->keys : NULL;
+    if (has_variable) {
+        return (struct key_choice){KEY_ORIGIN_NAMED, variable};
+    }
+    if (config == nullptr || config->keys[0] == '\0') {
+        return (struct key_choice){.origin = KEY_ORIGIN_DEFAULT};
+    }
+    bool is_named = (config->given >> CONFIG_KEY_KEYS & 1) != 0;
+    return (struct key_choice){is_named ? KEY_ORIGIN_NAMED : KEY_ORIGIN_DEFAULT, config->keys};
+}
+
+const char *key_file_path(const struct config *config)
+{
+    return key_file_choose(config).path;
+}
+
+static int open_for_reading(const char *path)
+{
+    return open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+}
+
+int key_file_try(const char *path)
+{
+    int fd = open_for_reading(path);
+    if (fd < 0) {
+        return errno;
+    }
+    (void)close(fd);
+    return 0;
+}
+
+const char *key_file_client_path(const struct config *config)
+{
+    const struct key_choice choice = key_file_choose(config);
+    int error = choice.origin == KEY_ORIGIN_DEFAULT && choice.path != nullptr
+                    ? key_file_try(choice.path)
+                    : 0;
+    return error == ENOENT || error == EACCES || error == EPERM ? nullptr : choice.path;
+}
+
+bool key_file_is_lacking(const struct config *config)
+{
+    const struct key_choice choice = key_file_choose(config);
+    return choice.origin == KEY_ORIGIN_DEFAULT &&
+           (choice.path == nullptr || key_file_try(choice.path) == ENOENT);
+}
+
+const char *key_file_variable_remark(void)
+{
+    const char *variable = getenv(KEYS_VARIABLE);
+    return getauxval(AT_SECURE) != 0 && variable != nullptr && variable[0] != '\0'
+               ? ". " KEYS_VARIABLE " is ignored, because this program has more privileges than "
+                 "its user: use `keys` in [cluster], or settings.key"
+               : "";
+}
+
+int key_file_fault_lacking(const struct config *config, struct fault *fault)
+{
+    const char *path = key_file_path(config);
+    if (path == nullptr) {
+        return fault_set(fault, FAULT_USAGE,
+                         "a node needs keys, and a configuration from a pipe or with so long a "
+                         "path has no " CONFIG_KEYS_DEFAULT
+                         " beside it%s. Name a file from `thole key new nodes node` with "
+                         "`keys` in [cluster] or with " KEYS_VARIABLE
+                         "; or set either to `" CONFIG_KEYS_OFF
+                         "`, so that any sender can read and change the log",
+                         key_file_variable_remark());
+    }
+    fault_set(fault, FAULT_USAGE,
+              "a node needs keys, but there is no " CONFIG_KEYS_DEFAULT
+              " beside its configuration%s. To let any sender "
+              "read and change the log, set `keys = " CONFIG_KEYS_OFF
+              "` in [cluster] or " KEYS_VARIABLE "=" CONFIG_KEYS_OFF
+              ". Otherwise give all nodes the same file: copy it "
+              "from another node, or create it once with",
+              key_file_variable_remark());
+    fault_remedy(fault, "thole key new nodes node --output %s", name_path(path).text);
+    return fault_errno(fault);
 }
 
 static uint64_t stamp_of(const struct stat *status)
@@ -92,17 +173,20 @@ static int refuse_unreadable(const char *path, int error, struct fault *fault)
     bool is_service = getenv("INVOCATION_ID") != NULL && is_read_only(path); /* Of systemd. */
     if (error == EACCES && is_service) {
         remedy = ". A node's service needs it with the owner root:thole and the mode 0640. Any "
-                 "other service needs its own key: see \"Give the metrics service a key\" in the "
-                 "manual's keys.md";
+                 "other service needs its own key: run `thole key add metrics reader`, or the same "
+                 "with `archive`, in /etc/thole, and restart it";
     } else if (error == ENOENT && is_read_only(path) && !is_service) {
         remedy = ". Its mount is read-only: create it outside with `thole key new NAME ROLE "
                  "--output FILE` and mount it there, or set " KEYS_VARIABLE " to another one";
     } else if (error == EACCES && is_read_only(path)) {
         remedy =
             ". Its mount is read-only: give the original to this user with `chown`. " SECRET_ADVICE;
+    } else if (error == ENOENT && config_keys_seem_off(path)) {
+        remedy = ". To turn keys off, write `" CONFIG_KEYS_OFF "`";
     } else if (error == ENOENT) {
-        remedy = ". Create it with `thole key new NAME ROLE --output FILE`, or set " KEYS_VARIABLE
-                 " to another one";
+        remedy = ". Copy it from where it was made, or set " KEYS_VARIABLE
+                 " to another one. `thole key add NAME ROLE` makes one for an application, and "
+                 "`thole key new nodes node --output FILE` the first one of a cluster";
     } else if (error == EACCES) {
         remedy = ". Set " KEYS_VARIABLE " to a file with this user's own key. "
                  "If no other user needs this file, `chown` it instead";
@@ -192,7 +276,7 @@ int key_file_open(struct key_file *file,
     if (result != 0) {
         return result;
     }
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    int fd = open_for_reading(path);
     if (fd < 0) {
         result = refuse_unreadable(path, errno, fault);
     } else {
@@ -224,28 +308,20 @@ int key_file_open_text(struct key_file *file, const char *text, struct fault *fa
 
 /* ---- What logs remember. ---- */
 
-uint32_t key_file_lacked_protection(const struct key_file *file)
-{
-    if (file->keys == NULL) {
-        return PROTECTION_ALL;
-    }
-    return file->keys->encrypts ? 0 : PROTECTION_ENCRYPTION;
-}
-
 uint32_t key_file_required_protection(const struct key_file *file)
 {
-    if (file->keys == NULL || file->keys->plain_role == NIC_ROLE_NODE) {
-        return 0;
-    }
-    return file->keys->encrypts ? PROTECTION_ALL : PROTECTION_KEYS;
+    return file->keys == NULL || file->keys->plain_role == NIC_ROLE_NODE ? 0 : PROTECTION_KEYS;
 }
 
 uint32_t key_file_initial_protection(const struct config *config)
 {
     const char *path = key_file_path(config);
-    struct key_file file = {0};
+    if (path == NULL || key_file_is_lacking(config)) {
+        return 0;
+    }
+    struct key_file file;
     struct fault ignored = {0}; /* The node's start reports it. */
-    if (path != NULL && key_file_open(&file, path, KEY_HOLDER_NODE, &ignored) != 0) {
+    if (key_file_open(&file, path, KEY_HOLDER_NODE, &ignored) != 0) {
         return PROTECTION_KEYS;
     }
     uint32_t protection = key_file_required_protection(&file);
@@ -253,24 +329,13 @@ uint32_t key_file_initial_protection(const struct config *config)
     return protection;
 }
 
-void key_file_fault_protection(const char *path,
-                               uint32_t protection,
-                               const char *config_path,
-                               uint32_t node,
-                               struct fault *fault)
+void key_file_fault_protection(const char *config_path, uint32_t node, struct fault *fault)
 {
-    if (path == NULL) {
-        fault_set(fault, FAULT_USAGE,
-                  "the log of node %u requires %s, but the node has no key file: set `keys` in "
-                  "[cluster], or " KEYS_VARIABLE
-                  ". If the file is lost, give all nodes a new one. To turn keys off, so that any "
-                  "sender can read and change the log, run",
-                  node, protection_name(protection));
-    } else {
-        fault_set(fault, FAULT_USAGE,
-                  "the log of node %u requires encryption, but %.150s lacks the line `encrypt`: "
-                  "add it. To turn encryption off, run",
-                  node, path);
-    }
+    fault_set(fault, FAULT_USAGE,
+              "the log of node %u requires keys, but the node has none: name its key file with "
+              "`keys` in [cluster] or with " KEYS_VARIABLE ", instead of `" CONFIG_KEYS_OFF
+              "`. If the file is lost, give all nodes a new one. To turn keys off, so that any "
+              "sender can read and change the log, run",
+              node);
     fault_remedy(fault, "thole key forget -c %s --node %u", name_quoted(config_path).text, node);
 }

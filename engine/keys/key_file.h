@@ -30,9 +30,38 @@ struct key_file {
     uint64_t stamp; /* key_file_stamp() of what was read. */
 };
 
-/* The key file that THOLE_KEYS names, else that of `[cluster] keys` if `config` is not NULL.
- * NULL: there is none. */
+enum key_origin : uint8_t {
+    KEY_ORIGIN_DEFAULT, /* Neither THOLE_KEYS nor `[cluster] keys` is set. */
+    KEY_ORIGIN_NAMED,
+    KEY_ORIGIN_OFF, /* The one that counts says `none`. */
+};
+
+struct key_choice {
+    enum key_origin origin;
+    const char *path; /* NULL: keys are off, or the default has no folder to be in. */
+};
+
+/* What THOLE_KEYS says, else `[cluster] keys`, else the default. `config` may be NULL. */
+struct key_choice key_file_choose(const struct config *config);
+
+/* The path of that choice. */
 const char *key_file_path(const struct config *config);
+
+/* Why the process cannot open this file, as an errno; or 0. */
+int key_file_try(const char *path);
+
+/* The file that a client begins with; NULL: it sends plain frames. It does so also if the default
+ * file is missing or denied, because its nodes may have no keys, or accept plain frames. */
+const char *key_file_client_path(const struct config *config);
+
+/* Whether a node with this configuration has neither a key file nor `none`. */
+bool key_file_is_lacking(const struct config *config);
+
+/* Explain that, with both ways on. Returns -errno. */
+int key_file_fault_lacking(const struct config *config, struct fault *fault);
+
+/* A sentence that begins with ". ", if this process ignores a THOLE_KEYS that is set; or "". */
+const char *key_file_variable_remark(void);
 
 /* Read and check a file. One that all users can read or write is refused. Returns 0, or -errno with
  * the fault set and nothing open. */
@@ -45,24 +74,16 @@ MUST_USE int key_file_open_text(struct key_file *file, const char *text, struct 
 /* Wipe the secrets. A file that is not open is ignored. */
 void key_file_close(struct key_file *file);
 
-/* What a node with this file cannot give. Without keys the file is not open. */
-uint32_t key_file_lacked_protection(const struct key_file *file);
-
 /* What the logs of a node with this file remember. That is nothing while any sender can act as a
  * node, so that the operator can still return from the first steps of turning keys on. */
 uint32_t key_file_required_protection(const struct key_file *file);
 
 /* The same for a new log, from the file of key_file_path(). A file that a node cannot use still
- * shows that the node is meant to have keys. */
+ * shows that the node is meant to have keys, but a missing default file does not. */
 uint32_t key_file_initial_protection(const struct config *config);
 
-/* Explain why a node does not start on a log with this `protection`. `path` is its key file, or
- * NULL. */
-void key_file_fault_protection(const char *path,
-                               uint32_t protection,
-                               const char *config_path,
-                               uint32_t node,
-                               struct fault *fault);
+/* Explain why a node without keys does not start on a log that requires them. */
+void key_file_fault_protection(const char *config_path, uint32_t node, struct fault *fault);
 
 /* A number that changes when the file is written, replaced, removed or gets other rights. It is 0
  * for a `path` of NULL. */

@@ -26,8 +26,9 @@ struct parse {
     uint32_t word_count;
     struct config_slice words[WORDS_MAX];
     uint32_t key_lines[KEYS_MAX];
-    uint32_t send_line; /* Of `send plain`, and of `accept plain`; 0: there is none. */
+    uint32_t send_line; /* Of `send plain`, like the next two; 0: there is none. */
     uint32_t accept_line;
+    uint32_t encrypt_line;
 };
 
 static int refuse(const struct parse *parse, uint32_t line, const char *format, ...)
@@ -209,12 +210,30 @@ static int read_accept(struct parse *parse)
     return 0;
 }
 
+static int read_encrypt(struct parse *parse)
+{
+    bool encrypts = parse->word_count == 1 || has_word(parse, 1, "on");
+    if (!encrypts && !has_word(parse, 1, "off")) {
+        return refuse(parse, parse->line,
+                      "keys encrypt by default: write `encrypt off` to only authenticate, or "
+                      "remove the line");
+    }
+    if (parse->encrypt_line != 0 && encrypts != parse->keys->encrypts) {
+        return refuse(parse, parse->line, "line %u turns encryption %s: remove one of the two",
+                      parse->encrypt_line, encrypts ? "off" : "on");
+    }
+    parse->keys->encrypts = encrypts;
+    parse->encrypt_line = parse->line;
+    return 0;
+}
+
 static int read_line(struct parse *parse)
 {
     uint32_t count = parse->word_count;
-    if (count == 1 && has_word(parse, 0, "encrypt")) {
-        parse->keys->encrypts = true;
-    } else if (count == 2 && has_word(parse, 0, "send") && has_word(parse, 1, "plain")) {
+    if (has_word(parse, 0, "encrypt") && (count <= 2 || has_word(parse, 1, "="))) {
+        return read_encrypt(parse);
+    }
+    if (count == 2 && has_word(parse, 0, "send") && has_word(parse, 1, "plain")) {
         parse->keys->sends_plain = true;
         parse->send_line = parse->line;
     } else if (has_word(parse, 0, "accept") && has_word(parse, 1, "plain")) {
@@ -222,9 +241,10 @@ static int read_line(struct parse *parse)
     } else if (count == 3) {
         return read_key(parse);
     } else if (count != 0) {
-        return refuse(parse, parse->line,
-                      "the line is none of `NAME ROLE SECRET`, `encrypt`, `send plain`, `accept "
-                      "plain ROLE` and a comment, which begins with ; or #");
+        return refuse(
+            parse, parse->line,
+            "the line is none of `NAME ROLE SECRET`, `encrypt off`, `send plain`, `accept "
+            "plain ROLE` and a comment, which begins with ; or #");
     }
     return 0;
 }
@@ -236,6 +256,7 @@ int key_text_parse(struct config_slice text,
 {
     struct parse parse = {.rest = text, .source = source, .keys = keys, .fault = fault};
     memset(keys, 0, sizeof *keys);
+    keys->encrypts = true;
     int result = config_text_check_encoding(text, source, fault);
     while (result == 0 && parse.rest.bytes > 0) {
         read_words(&parse);

@@ -1,7 +1,8 @@
 /* key_text.h: the text of a key file.
  *
  *     NAME ROLE SECRET      a key; the secret has 64 hexadecimal digits
- *     encrypt               encrypt all channels of these keys
+ *     encrypt off           only authenticate, if the other side's file says so too
+ *     encrypt               the default: encrypt all channels of these keys
  *     send plain            while keys are turned on: do not seal frames yet
  *     accept plain ROLE     a node gives this role to frames that are not sealed
  *

@@ -32,25 +32,11 @@ static void print_keys(const struct seal_keys *keys)
             accepts ? key_role_names[keys->plain_role] : "");
 }
 
-/* Returns 0 or -errno. Only this thread replaces `watch.file`. */
-static int open_changed(struct key_file *file, struct fault *fault)
-{
-    if (key_file_open(file, watch.path, KEY_HOLDER_NODE, fault) == 0 && watch.file.keys->encrypts &&
-        !file->keys->encrypts) {
-        key_file_close(file);
-        fault_set(fault, FAULT_USAGE,
-                  "%.200s has lost the line `encrypt`: add it again. To turn encryption off, stop "
-                  "the node, run `thole key forget`, and start the node",
-                  watch.path);
-    }
-    return fault_errno(fault);
-}
-
 static void reload(void)
 {
     struct fault fault = {0};
     struct key_file file;
-    if (open_changed(&file, &fault) != 0) {
+    if (key_file_open(&file, watch.path, KEY_HOLDER_NODE, &fault) != 0) {
         pthread_mutex_lock(&watch.lock);
         watch.file.keys->is_outdated = true;
         atomic_fetch_add(&watch.version, 1);
@@ -83,34 +69,13 @@ static void *watch_file(void *unused)
     return unused;
 }
 
-/* A node that advertises a loopback address may still listen on the network. */
-static struct nic_address outer_address(const struct config_node *self)
+int key_watch_start(const struct config *cluster, FILE *out, struct fault *fault)
 {
-    return nic_is_loopback(self->address.ipv4) ? config_listen_address(self, NIC_UDP)
-                                               : self->address;
-}
-
-bool key_watch_is_exposed(const struct config *cluster, const struct config_node *self)
-{
-    return key_file_path(cluster) == NULL && self->address.port != 0 &&
-           !nic_is_loopback(outer_address(self).ipv4);
-}
-
-int key_watch_start(const struct config *cluster,
-                    const struct config_node *self,
-                    FILE *out,
-                    struct fault *fault)
-{
-    char address[NIC_ADDRESS_BYTES];
     watch.out = out;
-    watch.path = key_file_path(cluster);
-    if (key_watch_is_exposed(cluster, self)) {
-        fprintf(out,
-                "NO KEYS: any sender that reaches %s can append, trim the log and change the "
-                "members. Make keys with `thole key new`, and set `keys` in [cluster]\n",
-                nic_address_text(outer_address(self), address));
-    }
+    watch.path = key_file_is_lacking(cluster) ? NULL : key_file_path(cluster);
     if (watch.path == NULL) {
+        fprintf(out,
+                "keys are off: any sender that reaches the node can read and change the log\n");
         return 0;
     }
     int result = key_file_open(&watch.file, watch.path, KEY_HOLDER_NODE, fault);
@@ -135,7 +100,6 @@ static int apply(struct watched_port *port, struct fault *fault)
 {
     port->version = atomic_load(&watch.version);
     port->has_reported = false;
-    port->lacked_protection = key_file_lacked_protection(&watch.file);
     port->required_protection = key_file_required_protection(&watch.file);
     return port_keys_set(&port->nic, watch.file.keys, port->owner, fault);
 }
@@ -145,7 +109,7 @@ int key_watch_wrap(struct watched_port *port,
                    struct port_owner owner,
                    struct fault *fault)
 {
-    *port = (struct watched_port){.nic = nic, .owner = owner, .lacked_protection = PROTECTION_ALL};
+    *port = (struct watched_port){.nic = nic, .owner = owner};
     if (watch.path == NULL) {
         return 0;
     }

@@ -1,8 +1,7 @@
 /* key_watch.h: the keys of a node's process, which follow its key file.
  *
  * A thread reads the file again when it has changed, so no poll loop waits for a filesystem. A bad
- * file changes no key, nor does one that has lost `encrypt`. The watch lasts as long as the
- * process. Must not know replicas.
+ * file changes no key. The watch lasts as long as the process. Must not know replicas.
  */
 #ifndef ENGINE_NODE_KEY_WATCH_H
 #define ENGINE_NODE_KEY_WATCH_H
@@ -17,22 +16,15 @@ struct watched_port {
     struct nic *nic; /* The sealing layer; without keys the port itself. */
     struct port_owner owner;
     struct handshake_thread handshakes;
-    uint64_t version;           /* Of the keys that it has. */
-    uint32_t lacked_protection; /* Of these keys, like the next. */
-    uint32_t required_protection;
+    uint64_t version;             /* Of the keys that it has. */
+    uint32_t required_protection; /* By these keys. */
     uint64_t polled_ns;
     bool has_reported; /* That a peer refuses these keys. */
 };
 
-/* Whether other machines could reach this node, which has no keys. */
-bool key_watch_is_exposed(const struct config *cluster, const struct config_node *self);
-
-/* Read the node's key file and begin to watch it. Say on `out` which keys the node has, or that it
- * lacks them. Call it once, with signals blocked. Returns 0, or -errno with the fault set. */
-MUST_USE int key_watch_start(const struct config *cluster,
-                             const struct config_node *self,
-                             FILE *out,
-                             struct fault *fault);
+/* Read the node's key file and begin to watch it. Say on `out` which keys the node has, or that
+ * they are off. Call it once, with signals blocked. Returns 0, or -errno with the fault set. */
+MUST_USE int key_watch_start(const struct config *cluster, FILE *out, struct fault *fault);
 
 /* Give an open port the keys, if there are any, and a thread for its handshakes. Returns 0, or
  * -errno with the fault set. Call key_watch_unwrap() in either case. */

@@ -30,7 +30,6 @@ static int task_open(void *context, uint64_t now_ns, struct fault *fault)
 {
     struct node *node = context;
     int result = replica_open(node->replica, now_ns, fault);
-    node->log_protection = replica_found(node->replica)->protection;
     if (result == 0) {
         node_report_open(node, now_ns);
         atomic_store_explicit(&node->was_opened, true, memory_order_release);
@@ -190,7 +189,7 @@ uint64_t node_resident_bytes(const struct config *cluster,
     bool has_huge_pages =
         port_bytes > 0 && huge_pages_check(port_bytes, -1, &(struct fault){0}) == 0;
     return node_memory_bytes(cluster, self) + (has_huge_pages ? 0 : port_bytes) +
-           (key_file_path(cluster) != NULL ? seal_clients_memory_bytes() : 0);
+           (key_file_client_path(cluster) != NULL ? seal_clients_memory_bytes() : 0);
 }
 
 uint32_t node_frame_bytes_min(void)
@@ -360,7 +359,7 @@ void node_run(struct node *node)
     replica.iterations = &node->loop.usage.iterations;
     replica.stopped_ns = &node->loop.clocks[0].stopped_ns;
     replica.wall_clock = (struct replica_wall_clock){wall_offset_ns, node};
-    replica.lacked_protection = node->keyed.lacked_protection;
+    replica.lacked_protection = seal_is_layer(node->keyed.nic) ? 0 : PROTECTION_KEYS;
     node->replica = replica_create(&node->mem, &replica, node->keyed.nic, node->disk);
     replica_add_protection(node->replica, node->keyed.required_protection);
     if (node->config.verbose) {

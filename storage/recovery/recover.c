@@ -69,7 +69,7 @@ static void recovery_init(struct recovery *found, const struct superblock *super
     found->members = superblock->members;
     found->members_ipv6 = superblock->members_ipv6;
     found->version = superblock->version;
-    found->protection = (uint32_t)superblock->protection;
+    found->protection = (uint32_t)superblock->protection & PROTECTION_KEYS;
     found->diverged_index = superblock->diverged_index;
     found->joins_only = superblock->joins_only != 0;
     found->start_incomplete = superblock->start_incomplete != 0;
@@ -96,8 +96,7 @@ static int identity_check(const struct recovery *found,
         return -EXDEV;
     }
     if ((found->protection & config->lacked_protection) != 0) {
-        fault_set(fault, FAULT_USAGE, "the log of node %u requires %s", found->node,
-                  protection_name(found->protection));
+        fault_set(fault, FAULT_USAGE, "the log of node %u requires keys", found->node);
         return -ENOKEY;
     }
     return 0;

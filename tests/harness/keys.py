@@ -10,17 +10,12 @@ __all__ = ["ALL", "Case", "LINES", "PLAIN", "ROLES", "UNENCRYPTED", "dumped_memo
 
 
 def configure(made, lines):
-    """Name a file with these lines in the configuration, which stays without keys in
-    `made.plain_path`. Returns the path of the key file."""
-    made.plain_path = os.path.join(made.folder, "plain.ini")
+    """Name a file with these lines in the configuration. Returns the path of the key file."""
     for path in [made.path, *(group.path for group in made.groups if group.path != made.path)]:
         with open(path, encoding="ascii") as file:
             text = file.read()
         with open(path, "w", encoding="ascii") as out:
             out.write(text.replace("[cluster]\n", "[cluster]\nkeys = cluster.keys\n"))
-        if path == made.path:
-            with open(made.plain_path, "w", encoding="ascii") as out:
-                out.write(text)
     return write(os.path.join(made.folder, "cluster.keys"), lines)
 
 

@@ -263,7 +263,8 @@ static int create_logs(struct restore *restore,
 {
     const struct config *config = restore->config;
     uint32_t of_key_file = key_file_initial_protection(config);
-    restore->protection = of_key_file | arguments->protection | restore->source.protection;
+    restore->protection =
+        (of_key_file | arguments->protection | restore->source.protection) & PROTECTION_KEYS;
     raft_set restored = 0;
     char text[RESTORE_ID_BYTES];
     if (check_nodes(restore, arguments, &restored, fault) != 0) {
@@ -276,9 +277,8 @@ static int create_logs(struct restore *restore,
             restore_printed_id(restore, arguments, text));
     if (restore->protection != of_key_file) {
         fprintf(stderr,
-                "the new logs require %s, like the old cluster: start the nodes with such a key "
-                "file, or run `thole key forget` first\n",
-                protection_name(restore->protection));
+                "the new logs require keys, like the old cluster: start the nodes with a key "
+                "file, or run `thole key forget` first\n");
     }
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *node = &config->nodes[i];

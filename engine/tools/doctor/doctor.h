@@ -72,9 +72,10 @@ struct doctor_plan {
     struct fault host_fault; /* Why a start refuses that name. */
     struct fault family_fault; /* Why the port cannot serve the family of the address. */
     uint32_t frame_bytes_min;
-    const char *keys; /* The node's key file; NULL: it has none. */
-    bool is_exposed;  /* It has none, and listens beyond loopback. */
-    bool has_mark;    /* The node has NODE_MARK_RUNNING on this machine. */
+    const char *keys;        /* The node's key file; NULL: it has none. */
+    bool creates_keys;       /* That file is missing, and the cluster gets one unasked. */
+    struct fault keys_fault; /* It is missing otherwise. */
+    bool has_mark;           /* The node has NODE_MARK_RUNNING on this machine. */
 };
 
 /* Whether the node's address is known or not needed. */

@@ -248,7 +248,8 @@ static void collect_keys(struct doctor_facts *facts)
     struct nic unused = {.frame_bytes_max = FRAME_BYTES_MAX};
     struct nic *nic = &unused;
     const struct port_owner owner = {facts->plan.cluster, (uint8_t)facts->plan.node};
-    if (facts->plan.keys != NULL &&
+    facts->keys = facts->plan.keys_fault;
+    if (facts->plan.keys != NULL && facts->keys.code == 0 && !facts->plan.creates_keys &&
         port_keys_load(&nic, facts->plan.keys, owner, &facts->keys) == 0) {
         facts->accepts_plain = seal_facts(nic).plain_role != NIC_ROLE_NONE;
         (void)seal_unwrap(nic);
@@ -258,18 +259,10 @@ static void collect_keys(struct doctor_facts *facts)
 static void check_protection(struct doctor_facts *facts)
 {
     const struct doctor_plan *plan = &facts->plan;
-    struct key_file file = {0};
-    if (facts->keys.code != 0 ||
-        (plan->keys != NULL &&
-         key_file_open(&file, plan->keys, KEY_HOLDER_NODE, &facts->keys) != 0)) {
-        return;
-    }
-    if ((facts->found.protection & key_file_lacked_protection(&file)) != 0) {
-        key_file_fault_protection(plan->keys, facts->found.protection, plan->config, plan->node,
-                                  &facts->keys);
+    if (facts->keys.code == 0 && plan->keys == NULL && facts->found.protection != 0) {
+        key_file_fault_protection(plan->config, plan->node, &facts->keys);
         facts->keys.remedy[0] = '\0'; /* Turning keys off is no fix to recommend. */
     }
-    key_file_close(&file);
 }
 
 void doctor_collect(const struct doctor_plan *plan, struct doctor_facts *facts)

@@ -365,19 +365,18 @@ static void judge_kernel(const struct doctor_facts *facts, struct doctor_rows *r
 static void judge_keys(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     const struct doctor_plan *plan = &facts->plan;
-    const char *required = "`keys` in [cluster] and no plain frames, or an address of loopback";
-    if (plan->is_exposed && facts->keys.code == 0) {
-        struct doctor_row *row = doctor_add(
-            rows, "keys", DOCTOR_WARNING, required,
-            "none: any sender that reaches the node can append, trim and change members");
-        doctor_remedy(row, "thole key new nodes node --output cluster.keys");
-    } else if (facts->accepts_plain && facts->keys.code == 0) {
+    const char *required = "a key file, and no plain frames";
+    if (facts->keys.code != 0) { /* The whole text has every way on. */
+        doctor_remedy(doctor_add(rows, "keys", DOCTOR_ERROR, required, "%s", facts->keys.text),
+                      "%s", facts->keys.remedy);
+    } else if (facts->accepts_plain) {
         doctor_add(rows, "keys", DOCTOR_WARNING, required, "%.200s has `accept plain`", plan->keys);
-    } else if (facts->keys.code != 0 && facts->keys.remedy[0] == '\0') {
-        doctor_add(rows, "keys", DOCTOR_ERROR, required, "%s", facts->keys.text);
+    } else if (plan->keys != NULL) {
+        doctor_add(rows, "keys", DOCTOR_OK, required, "%.200s%s", plan->keys,
+                   plan->creates_keys ? ", which a new cluster on loopback gets by itself" : "");
     } else if (plan->config != NULL) {
-        doctor_add_fault(rows, "keys", required, &facts->keys,
-                         plan->keys != NULL ? plan->keys : "none");
+        doctor_add(rows, "keys", DOCTOR_NOTE, required,
+                   "none: any sender that reaches the node can read and change the log");
     }
 }
 

@@ -1,18 +1,36 @@
 /* health_keys.c: warnings about the nodes' keys. See health_rules.h. */
+#define _GNU_SOURCE /* strverscmp() */
 #include "engine/tools/health/health_rules.h"
 
 #include <string.h>
 
-static bool has_same_keys(const struct report *a, const struct report *b)
+/* The first version whose keys encrypt without the line `encrypt`. */
+#define ENCRYPTING_VERSION "0.10.0"
+
+static bool has_same_keys(const struct node_answer *a, const struct node_answer *b)
 {
-    return report_number(a, REPORT_keys_fingerprint) == report_number(b, REPORT_keys_fingerprint);
+    return report_number(&a->report, REPORT_keys_fingerprint) ==
+           report_number(&b->report, REPORT_keys_fingerprint);
 }
 
-static bool has_same_modes(const struct report *a, const struct report *b)
+static bool sends(const struct node_answer *answer, const char *mode)
 {
-    return strcmp(report_text(a, REPORT_keys_send), report_text(b, REPORT_keys_send)) == 0 &&
-           strcmp(report_text(a, REPORT_keys_accept_plain),
-                  report_text(b, REPORT_keys_accept_plain)) == 0;
+    return strcmp(report_text(&answer->report, REPORT_keys_send), mode) == 0;
+}
+
+/* Whether these nodes of a rolling upgrade differ only in the default of their versions. */
+static bool differ_by_version(const struct node_answer *old, const struct node_answer *new)
+{
+    return sends(old, "authenticated") && strverscmp(old->version, ENCRYPTING_VERSION) < 0 &&
+           sends(new, "encrypted") && strverscmp(new->version, ENCRYPTING_VERSION) >= 0;
+}
+
+static bool has_same_modes(const struct node_answer *a, const struct node_answer *b)
+{
+    return (sends(a, report_text(&b->report, REPORT_keys_send)) || differ_by_version(a, b) ||
+            differ_by_version(b, a)) &&
+           strcmp(report_text(&a->report, REPORT_keys_accept_plain),
+                  report_text(&b->report, REPORT_keys_accept_plain)) == 0;
 }
 
 static bool has_keys(const struct node_answer *answer)
@@ -39,17 +57,17 @@ static bool has_outdated_keys(const struct node_answer *answer)
 /* Warn if some nodes with keys differ from the first one. */
 static void warn_different(struct health *health,
                            const struct health_nodes *nodes,
-                           bool (*is_same)(const struct report *, const struct report *),
+                           bool (*is_same)(const struct node_answer *, const struct node_answer *),
                            const char *what)
 {
-    const struct report *first = NULL;
+    const struct node_answer *first = NULL;
     raft_set same = 0;
     raft_set others = 0;
     for (uint32_t i = 0; i < nodes->count; i++) {
-        const struct report *keys = &nodes->answers[i].report;
-        if (has_keys(&nodes->answers[i])) {
-            first = first == NULL ? keys : first;
-            *(is_same(first, keys) ? &same : &others) |= set_of(nodes->ids[i]);
+        const struct node_answer *answer = &nodes->answers[i];
+        if (has_keys(answer)) {
+            first = first == NULL ? answer : first;
+            *(is_same(first, answer) ? &same : &others) |= set_of(nodes->ids[i]);
         }
     }
     if (others != 0) {

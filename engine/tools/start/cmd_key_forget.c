@@ -1,4 +1,4 @@
-/* cmd_key_forget.c: `thole key forget`: let a stopped node start without keys or encryption.
+/* cmd_key_forget.c: `thole key forget`: let a stopped node start without keys.
  *
  * It is no flag of `thole start`, which could stay in a service and act at every start.
  */
@@ -50,8 +50,7 @@ static int clear_protection(struct tool_disk *tool,
     next.sequence++;
     if (superblock_repair(tool->disk, page, &set, fault) == 0 &&
         superblock_store(tool->disk, page, &next, fault) == 0) {
-        fprintf(stderr, "the log in %s no longer requires %s\n", name_shown(node->data).text,
-                protection_name(set.newest.protection));
+        fprintf(stderr, "the log in %s no longer requires keys\n", name_shown(node->data).text);
     }
     return fault_errno(fault);
 }
@@ -98,11 +97,11 @@ static int key_forget_run(void *arguments)
 
 const struct command command_key_forget = {
     .name = "key forget",
-    .summary = "Let a stopped node start without keys or encryption",
+    .summary = "Let a stopped node start without keys",
     .usage = "[-c FILE] --node N",
-    .help = "A log remembers that its node required keys or encryption, and the node then refuses "
-            "to start without them. This command makes the logs of a stopped node forget both. "
-            "From the next start on they remember what the key file requires then.\n\n"
+    .help = "A log remembers that its node required keys, and the node then refuses to start with "
+            "`keys = none`. This command makes the logs of a stopped node forget that. They "
+            "remember it again at the next start with keys.\n\n"
             "A lost key file does not need this: a node starts with any new one."
             "\vExample:\n  thole key forget -c cluster.ini --node 1",
     .options = key_forget_options,

@@ -117,8 +117,7 @@ static struct fault find_fault(const struct node *node, const char *verb)
     if (node->stop.result == -ENODATA && !node_was_opened(node)) {
         start_fault_no_log(config->file_path, config->self, &fault);
     } else if (node->stop.result == -ENOKEY) {
-        key_file_fault_protection(key_file_path(config->file), node->log_protection,
-                                  config->file_path, config->self->id, &fault);
+        key_file_fault_protection(config->file_path, config->self->id, &fault);
     } else if (fault.code != 0) {
         adjust_code(node->stop.result, &fault);
     } else if (node->stop.result == -ETIMEDOUT) {
@@ -284,7 +283,7 @@ int start_serve(struct node_config *configs, uint32_t count, struct fault *fault
     const sigset_t signals = block_signals();
     fprintf(stderr, "thole %s (%s) starts node %u\n", build_version, build_commit,
             configs->self->id);
-    if (key_watch_start(configs->file, configs->self, stderr, fault) != 0 ||
+    if (key_watch_start(configs->file, stderr, fault) != 0 ||
         open_groups(&groups, configs, count, fault) != 0) {
         return fault_errno(fault);
     }

@@ -35,7 +35,7 @@ class Cost(cluster.Light):
         self.assertLess(added["sessions_made"], len(RECORDS) / 10)  # Each command needs three.
 
     def test_authenticated_commits_need_no_handshakes(self):
-        self.count_handshakes(keys.ALL)
+        self.count_handshakes(keys.ALL + ["encrypt off"])
 
     def test_encrypted_commits_need_no_handshakes(self):
         self.count_handshakes(keys.ALL + ["encrypt"])

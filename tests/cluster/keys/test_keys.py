@@ -147,7 +147,7 @@ class Changes(keys.Case):
         step(ALL + new)
         step(new + ALL)
         step(new)
-        step(new + ["encrypt"])
+        step(new + ["encrypt off"])
         self.assertEqual(stream.end(), (0, ""))
         watch.wait_lines(len(watch.lines) + 3)
         self.assertEqual(term_of(made.status()), term)
@@ -172,7 +172,7 @@ class Changes(keys.Case):
         made.wait(lambda: "does not know the key" in made[3].said(), "node 3 names the cause")
         self.reload(made, own, ALL, [made[3]])
         self.check(made)
-        self.reload(made, own, ALL[::-1] + ["encrypt"], [made[3]])
+        self.reload(made, own, ALL[::-1] + ["encrypt off"], [made[3]])
         self.check(made, "modes of node 3 differ")
         self.assert_no_secret(made[3].said().encode(), [*ALL, UNKNOWN])
 
@@ -201,16 +201,16 @@ class Changes(keys.Case):
 
 @harness.part("faults")
 class Secrets(keys.Case):
-    def test_a_capture_has_no_secret_and_with_encrypt_no_record(self):
+    def test_a_capture_has_no_secret_and_a_record_only_with_encrypt_off(self):
         record = "a record that only readers may see"
-        for modes in [[], ["encrypt"]]:
+        for modes in [[], ["encrypt off"]]:
             made = self.keyed(ALL + modes, "--pcap", "{node}.pcapng")
             self.assert_exit(self.client(made, [LINES["writer"]], "append", input=record), 0)
             self.assertEqual(self.client(made, [LINES["reader"]], "read").stdout, record + "\n")
             made.stop()
             for node in made.nodes:
                 capture = pathlib.Path(node.data + ".pcapng").read_bytes()
-                self.assertEqual(record.encode() in capture, not modes)
+                self.assertEqual(record.encode() in capture, bool(modes))
                 self.assert_no_secret(capture + node.said().encode())
 
     @harness.unsanitized("a sanitizer maps terabytes")
@@ -231,13 +231,13 @@ class Ports(EthernetCase):
     def test_nodes_on_a_dpdk_port_seal_their_frames_or_say_that_they_lack_keys(self):
         made = self.rigged()
         made[1].start("--net", "af_packet:eth0")
-        self.assertIn("NO KEYS", made[1].said())
+        self.assertIn("keys are off", made[1].said())
         made[1].stop()
         keys.configure(made, ALL + ["encrypt"])
         for node in made.nodes:
             node.start("--net", "af_packet:eth0")
         made.wait_healthy()
-        self.assertNotIn("NO KEYS", made[1].said())
+        self.assertIn("encrypted", made[1].said())
         made.append(RECORDS, "--timeout", "30s")
         self.assertEqual(made.read("--linearizable"), list(map(str.encode, RECORDS)))
         self.assert_exit(thole("read", "-c", made.plain_path, place=made.place), 6, "missing key")

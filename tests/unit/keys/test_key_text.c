@@ -10,7 +10,7 @@
 #define HALF   "0a1b2c3d4e5f6071a8b9cadbecfd0e1f"
 #define FIRST  HALF "00112233445566778899aabbccddeeff"
 #define SECOND HALF "FFEEDDCCBBAA99887766554433221100"
-#define CLEAN  "nodes node " FIRST "\nbilling writer " SECOND "\nencrypt\naccept plain reader\n"
+#define CLEAN  "nodes node " FIRST "\nbilling writer " SECOND "\nencrypt off\naccept plain reader\n"
 
 static struct seal_keys keys;
 static struct fault fault;
@@ -46,12 +46,14 @@ static void every_line_has_its_effect(void **state)
     assert_int_equal(keys.keys[1].role, NIC_ROLE_WRITER);
     assert_memory_equal(keys.keys[0].secret, "\x0a\x1b\x2c", 3);
     assert_memory_equal(keys.keys[1].secret + 16, "\xff\xee\xdd", 3);
-    assert_true(keys.encrypts && !keys.sends_plain);
+    assert_true(!keys.encrypts && !keys.sends_plain);
     assert_int_equal(keys.plain_role, NIC_ROLE_READER);
     assert_int_equal(parse("send plain\naccept plain node"), 0);
-    assert_true(keys.count == 0 && !keys.encrypts && keys.sends_plain);
+    assert_true(keys.count == 0 && keys.encrypts && keys.sends_plain);
     assert_int_equal(parse("encrypt admin " FIRST "\nencrypt admin " SECOND), 0);
-    assert_true(keys.count == 2 && !keys.encrypts && keys.plain_role == NIC_ROLE_NONE);
+    assert_true(keys.count == 2 && keys.encrypts && keys.plain_role == NIC_ROLE_NONE);
+    assert_int_equal(parse("encrypt\nencrypt on"), 0);
+    assert_true(keys.encrypts);
 }
 
 static void text_as_users_save_it_means_the_same(void **state)
@@ -60,12 +62,13 @@ static void text_as_users_save_it_means_the_same(void **state)
     static struct seal_keys clean;
     static const char *const texts[] = {
         "\xef\xbb\xbfnodes node " FIRST "\r\nbilling writer " SECOND
-        "\r\nencrypt\r\naccept plain reader",
-        "nodes\tNODE\t" FIRST " \r  billing Writer " SECOND "\rEncrypt\rACCEPT  Plain Reader\r",
+        "\r\nencrypt off\r\naccept plain reader",
+        "nodes\tNODE\t" FIRST " \r  billing Writer " SECOND
+        "\rEncrypt  OFF\rACCEPT  Plain Reader\r",
         "# keys\n\nnodes node " FIRST " ; a b c d e\nbilling writer " SECOND
-        "#x\nencrypt # yes\naccept plain reader\n;send plain",
-        "nodes\xc2\xa0node " FIRST "\nencrypt\naccept plain reader\n\xef\xbb\xbf"
-        "billing writer " SECOND "\nencrypt\naccept plain reader\n",
+        "#x\nencrypt off # yes\naccept plain reader\n;send plain",
+        "nodes\xc2\xa0node " FIRST "\nencrypt off\naccept plain reader\n\xef\xbb\xbf"
+        "billing writer " SECOND "\nencrypt off\naccept plain reader\n",
     };
     assert_int_equal(parse(CLEAN), 0);
     clean = keys;
@@ -94,7 +97,10 @@ static void mistake_gets_its_cause_and_line_but_no_secret(void **state)
         {"a node " FIRST "0", "k:1:", "65 digits"},
         {"a node \"" FIRST "\"", "k:1:", "character 1"},
         {"a node " FIRST "\n#\nb reader " FIRST, "k:3:", "line 1"},
-        {"encrypt no", "k:1:", "NAME ROLE SECRET"},
+        {"encrypt no", "k:1:", "`encrypt off`"},
+        {"encrypt = off", "k:1:", "`encrypt off`"},
+        {"encrypt\n\nencrypt off", "k:3:", "line 1"},
+        {"encrypt off\nencrypt", "k:2:", "line 1"},
         {"accept plain", "k:1:", "role"},
         {"accept plain " FIRST, "k:1:", "role"},
         {"accept plain node\naccept plain reader", "k:2:", "line 1"},
