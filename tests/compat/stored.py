@@ -25,13 +25,14 @@ class Stored(cluster.Case):
         cls.told = released.read_told(cls.folder)
         cls.records = [(record["offset"], payload(record)) for record in cls.told["read"]]
 
-    def old_cluster(self):
-        """A cluster with the kept logs, nothing started yet."""
+    def old_cluster(self, **more):
+        """A cluster with the kept logs, which have had no keys. Nothing is started yet."""
         storage = released.storage(self.level)
         # Below level 4 the file decides, and the entries of a test must cause no trim.
         retention = storage["retention"] if self.level >= 4 else "512KiB"
         made = self.cluster(len(self.told["log ls"]), size=storage["size"],
-                            segment=storage["segment"], storage=f"retention = {retention}\n")
+                            segment=storage["segment"], storage=f"retention = {retention}\n",
+                            **more)
         for node in made.nodes:
             shutil.copytree(os.path.join(self.folder, f"n{node.number}"), node.data)
         return made
