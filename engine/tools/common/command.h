@@ -63,6 +63,8 @@ extern const struct command command_completion;
 extern const struct command command_config;
 extern const struct command command_doctor;
 extern const struct command command_format;
+extern const struct command command_init;
+extern const struct command command_key_add;
 extern const struct command command_key_forget;
 extern const struct command command_key_new;
 extern const struct command command_lab_cut;
