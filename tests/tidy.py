@@ -90,6 +90,7 @@ FOLDER_USES = {
     'engine/tools/health': ['engine/raft/quorum.h', 'engine/config', 'engine/client',
                             'engine/identity/node_mark.h'],
     'engine/tools/cluster': [*TOOLS_USE, 'engine/tools/common', 'engine/tools/health'],
+    'engine/tools/init': COMMANDS_USE,
     'engine/tools/start': COMMANDS_USE,
     'engine/tools/records': COMMANDS_USE,
     'engine/tools/admin': [*COMMANDS_USE, 'engine/tools/records'],

@@ -53,6 +53,7 @@ judges() { "$@" >verdict || { test $? = 1 && test -s verdict; }; }
 # What comes before the examples of a command. The first pattern that matches counts.
 BEFORE = {
     "format|config": "",
+    "init": "rm -f cluster.ini cluster.keys",
     "start|doctor|floor serve|key forget": "thole format -c cluster.ini --node 1",
     "append": "cluster",
     "sessions": "cluster; thole append -c cluster.ini --session orders <orders.txt",
@@ -76,8 +77,9 @@ BEFORE = {
 }
 SERVES = r"thole (start|floor serve)|--listen|--every| -f$"  # Until a signal ends it.
 JUDGES = r"thole (demo|doctor|bench)"  # A busy machine may get a bad verdict.
-# Flags behind an example, which make it shorter.
+# Words behind an example, which make it shorter or clean up for the next one.
 SHORTER = {
+    "thole init": "; rm cluster.ini cluster.keys",
     "thole bench failover": "--repeat 1",
     "thole bench sweep --objective": "--duration 100ms --warmup 0 --no-floor --log-size 32MiB",
     "thole bench (run -c|.*--target)": "--duration 100ms --warmup 0 --no-floor",

@@ -60,6 +60,12 @@ class Names(cluster.Light):
         self.sweep(*(f"{name} --config %/none" for name in names), "@", "log @")
         self.sweep(*(f"{name} %/none" for name in ["log ls", "archive read", "report", "config"]))
 
+    def test_a_new_cluster_shows_its_names_as_text(self):
+        os.mkdir(os.path.join(self.place, "new"))
+        self.sweep("init -- @", "init --data %/d", "init -c %/no/c.ini")
+        self.assert_advice("init -c %/new/c.ini 10.0.0.1")
+        self.assert_exit(self.sweep("key add a reader -c %/new/c.ini -o %/a"), 0)
+
     def test_a_day_with_a_cluster_shows_its_names_as_text(self):
         self.sweep("key new a node -o %/k", "key new b reader -o %/k", "doctor --node 1", "config",
                    "config --json", "check")

@@ -43,17 +43,7 @@ def script_with(text, pages=PAGES):
     return script
 
 
-def example_of_the_unit_test():
-    """The configuration that tests/unit/config/test_config.c parses as the manual's."""
-    with open(f"{REPOSITORY}/tests/unit/config/config_fixture.h", encoding="utf-8") as test:
-        macro = re.search(r"#define EXAMPLE\s(.*?[^\\])\n\n", test.read(), re.DOTALL).group(1)
-    return "".join(re.findall(r'"(.*?)"', macro)).replace("\\n", "\n")
-
-
 class Readme(Case):
-    def test_the_configuration_is_the_one_that_the_unit_test_parses(self):
-        self.assertEqual(blocks("ini"), [example_of_the_unit_test()])
-
     def run_script(self, block):
         """A block of processes; none of them outlives it, whatever happens."""
         block = block.replace("thole start", " ".join(["thole start", *harness.IO_FLAGS]))
@@ -63,23 +53,20 @@ class Readme(Case):
         self.assertEqual(process.returncode, 0, process.stdout + process.stderr)
         return process.stdout
 
-    def run_cluster(self, block):
-        output = self.run_script(block)
+    def run_cluster(self, more=""):
+        """The block of the start page. `more` follows the arguments of its `thole init`."""
+        def with_ports(init):
+            return re.sub(r"127\.0\.0\.1", lambda host: f"{host[0]}:{harness.free_ports(1)[0]}",
+                          init[0]) + more
+
+        os.mkdir(self.path("build"))
+        os.symlink(harness.THOLE, self.path("build", "thole"))
+        output = self.run_script(re.sub("thole init.*", with_ports, script_with("thole append")))
         self.assertIn("\n".join(str(offset) for offset in range(10)), output)
         self.assertIn('"offset"', output)
 
-    def prepare(self, configuration):
-        own = re.sub(r"(?m)^(address = 127\.0\.0\.1):\d+$",
-                     lambda found: f"{found[1]}:{harness.free_ports(1)[0]}", configuration)
-        with open(self.path("cluster.ini"), "w", encoding="utf-8") as out:
-            out.write(own)
-        os.mkdir(self.path("build"))
-        os.symlink(harness.THOLE, self.path("build", "thole"))
-
     def test_the_commands_of_a_cluster_run_with_small_logs_and_long_timeouts(self):
-        small = re.sub(r"(?m)^size = .*", "size = 8MiB\nsegment = 1MiB", blocks("ini")[0])
-        self.prepare(re.sub(r"(?m)^election = .*", "election = 1s-2s", small))
-        self.run_cluster(script_with("thole append"))
+        self.run_cluster(r" --size 8MiB; printf '[raft]\nelection = 1s-2s\n' >>cluster.ini")
 
     def run_hello(self, page, name, kind):
         """Save the first program of a page, and run the page's commands for it."""
@@ -100,8 +87,7 @@ class Readme(Case):
 
     @harness.part("commands")
     def test_every_command_runs(self):
-        self.prepare(blocks("ini")[0])
-        self.run_cluster(script_with("thole append"))
+        self.run_cluster()
         scripts = [block for block in blocks("sh") if starts_processes(block)]
         self.assertEqual(scripts, [script_with("hello.py"), script_with("thole append")])
         for block in set(blocks("sh")) - set(scripts):

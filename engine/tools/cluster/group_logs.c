@@ -142,6 +142,11 @@ uint32_t group_logs_count(const char *data)
     return 1;
 }
 
+bool group_logs_has_any(const char *data)
+{
+    return group_logs_exists(data, group_logs_count(data) - 1);
+}
+
 uint32_t group_logs_count_places(const char *data)
 {
     char folder[CONFIG_PATH_BYTES];

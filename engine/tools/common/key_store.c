@@ -90,21 +90,19 @@ int key_store_create_for_nodes(const char *path, struct fault *fault)
 
 /* ---- An existing file. ---- */
 
-int key_store_open(struct key_store *store,
-                   const char *path,
-                   enum key_holder holder,
-                   struct fault *fault)
+int key_store_open(struct key_store *store, const char *path, bool may_create, struct fault *fault)
 {
     int flags = O_WRONLY | O_APPEND | O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
     *store = (struct key_store){
         .path = path,
-        .fd = open(path, holder == KEY_HOLDER_NONE ? flags | O_CREAT : flags, S_IRUSR | S_IWUSR),
+        .fd = open(path, may_create ? flags | O_CREAT : flags, S_IRUSR | S_IWUSR),
     };
     if (store->fd < 0) {
         return refuse_write(path, -errno, fault);
     }
-    int result = flock(store->fd, LOCK_EX) != 0 ? refuse_write(path, -errno, fault)
-                                                : key_file_open(&store->file, path, holder, fault);
+    int result = flock(store->fd, LOCK_EX) != 0
+                     ? refuse_write(path, -errno, fault)
+                     : key_file_open(&store->file, path, KEY_HOLDER_NONE, fault);
     if (result != 0) {
         key_store_close(store);
     }

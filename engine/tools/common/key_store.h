@@ -58,12 +58,9 @@ struct key_store {
     struct key_file file; /* As it was when the store was opened. */
 };
 
-/* Lock and read a file that must be valid for `holder`. With KEY_HOLDER_NONE a missing file is
- * created. Returns 0, or -errno with the fault set and nothing open. */
-MUST_USE int key_store_open(struct key_store *store,
-                            const char *path,
-                            enum key_holder holder,
-                            struct fault *fault);
+/* Lock, read and check a file. Returns 0, or -errno with the fault set and nothing open. */
+MUST_USE int
+key_store_open(struct key_store *store, const char *path, bool may_create, struct fault *fault);
 
 /* Append the lines durably, if the file has room. Call it at most once. Returns 0, or -errno with
  * the fault set. */

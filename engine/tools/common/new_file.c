@@ -8,11 +8,27 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+static sigset_t earlier_mask;
+
+void new_file_hold_signals(void)
+{
+    sigset_t all;
+    (void)signal(SIGXFSZ, SIG_IGN);
+    (void)sigfillset(&all);
+    (void)sigprocmask(SIG_BLOCK, &all, &earlier_mask);
+}
+
+void new_file_release_signals(void)
+{
+    (void)sigprocmask(SIG_SETMASK, &earlier_mask, nullptr);
+}
 
 int new_file_write_all(int fd, const char *text, uint32_t bytes)
 {

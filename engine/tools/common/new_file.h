@@ -22,6 +22,11 @@ struct new_file {
  * create it at once, one succeeds. Returns 0, -EEXIST or another -errno; then no file is left. */
 MUST_USE int new_file_create(const struct new_file *file);
 
+/* Between these two calls no signal ends the process, so that it can complete or undo its files.
+ * From the first one on, a limit on the size of files only makes a write fail. */
+void new_file_hold_signals(void);
+void new_file_release_signals(void);
+
 /* Write all of `text` without stdio, whose buffer would keep a secret. Returns 0 or -errno. */
 MUST_USE int new_file_write_all(int fd, const char *text, uint32_t bytes);
 

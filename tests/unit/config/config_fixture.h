@@ -4,7 +4,7 @@
 
 #include "engine/config/config.h"
 
-/* The example of docs/start.md. */
+/* Three nodes, with every section. */
 #define EXAMPLE                                                                                    \
     "[cluster]\n"                                                                                  \
     "id = 9f3c0a4e5b6d7788\n"                                                                      \
