@@ -68,7 +68,7 @@ type Settings struct {
 	Ack Ack
 
 	// Key is the text of a key file. Without it the client reads the file that the variable
-	// THOLE_KEYS or the configuration names.
+	// THOLE_KEYS or the configuration names, or else cluster.keys beside the configuration.
 	Key string
 
 	// Group is the Raft group, in a cluster with several.

@@ -38,9 +38,10 @@ static void explain_plain(struct key_choice keys, struct fault *fault)
     struct fault cause = {0};
     if (keys.path == nullptr) {
         fault_set(fault, FAULT_DENIED, MISSING "%s%s",
-                  keys.origin == KEY_ORIGIN_OFF ? "`" CONFIG_KEYS_OFF
-                                                  "` turns the keys of this client off"
-                                                : "this client has none",
+                  keys.origin == KEY_ORIGIN_OFF
+                      ? "`" CONFIG_KEYS_OFF "` turns the keys of this client off"
+                      : "this client has none, and no " CONFIG_KEYS_DEFAULT
+                        " beside a configuration",
                   remark[0] != '\0' ? remark : ". " REMEDY);
         return;
     }

@@ -48,7 +48,8 @@ write_keys(const struct config *config, const struct config_node *node, struct w
     const char *section = "";
     for (enum config_key key = 0; key < CONFIG_KEY_COUNT; key++) {
         bool of_node = strcmp(config_key_section(key), "node") == 0;
-        if (of_node != (node != NULL) || key == CONFIG_KEY_DATA) {
+        bool is_path = config_key_is_path(key) && (key != CONFIG_KEY_KEYS || !config->has_keys_off);
+        if (of_node != (node != NULL) || is_path) {
             continue; /* A path may need quotes. */
         }
         const char *name = config_key_name(key);

@@ -167,10 +167,11 @@ static void explain_silence(const struct unavailable *unavailable,
     } else {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "no answer from %s for %s: nothing runs there, or not with this [cluster] "
-                  "id%s%s, or in a version before 0.9.0; or a firewall drops UDP. "
+                  "id%s, or in a version before 0.9.0; or a firewall drops UDP%s. "
                   "Start a stopped node with `thole start -c %s --node N`",
-                  addresses, waited, unavailable->has_key ? ", or without keys" : "",
-                  unavailable->is_by_key ? ", or with fewer groups" : "", name_quoted(file).text);
+                  addresses, waited, unavailable->is_by_key ? ", or with fewer groups" : "",
+                  unavailable->has_key ? "; or " UNAVAILABLE_WITHOUT_KEYS : "",
+                  name_quoted(file).text);
     }
 }
 

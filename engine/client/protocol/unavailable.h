@@ -13,6 +13,11 @@
     "Run `thole upgrade`, or install this version on all nodes, which then raise the level by "    \
     "themselves unless the log is full"
 
+/* A possible cause, if no node answers a client that has a key. It never tries plain frames itself,
+ * because whoever can drop its packets could then read its records. */
+#define UNAVAILABLE_WITHOUT_KEYS                                                                   \
+    "the nodes run without keys and ignore this client's key (then set THOLE_KEYS=none)"
+
 struct unavailable {
     uint64_t waited_ns;
     uint8_t node; /* The node that was asked; 0: the leader. */

@@ -111,7 +111,7 @@ class Lock:
 class Client:
     """A client of a cluster. Give either the path of its configuration, or its id as `cluster` and
     its `addresses`, "IP:PORT,IP:PORT,...". `group` chooses one of several Raft groups. `key` is a
-    line of `thole key new`, and replaces the key file of THOLE_KEYS or of the configuration.
+    line of a key file, and replaces the file of THOLE_KEYS or of `keys`, or else cluster.keys.
     `net` chooses the network port in place of THOLE_NET, for example "memif:/run/thole/link".
 
     With a `group` from group_of_key(), all calls fail if the cluster has another number of groups

@@ -36,6 +36,7 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
 {
     const struct node_answer *answer = &nodes->answers[slot];
     uint32_t id = nodes->ids[slot];
+    bool may_lack_keys = answer->was_asked_with_key;
     if (answer_has_stopped_group(answer)) {
         return;
     }
@@ -68,18 +69,22 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
                            "it started %u s ago and may still be reading the log; otherwise ",
                            (uint32_t)answer->age_s);
         }
-        health_add(
-            health, FINDING_node_silent,
-            "node %u does not answer, but its process %ld runs and has its log open: "
-            "%scheck %sits disk, the firewall and its address in the file. Restart it only if its "
-            "messages do not say that it is overloaded",
-            id, answer->pid, young, answer->was_asked_with_key ? "that it has keys, " : "");
+        health_add(health, FINDING_node_silent,
+                   "node %u does not answer, but its process %ld runs and has its log open: "
+                   "%s%scheck %sits disk, the firewall and its address in the file. Restart it "
+                   "only if its "
+                   "messages do not say that it is overloaded",
+                   id, answer->pid,
+                   may_lack_keys && health->reachable_count == 0
+                       ? "perhaps " UNAVAILABLE_WITHOUT_KEYS "; "
+                       : "",
+                   young, may_lack_keys && health->reachable_count > 0 ? "that it has keys, " : "");
     } else if (may_listen(answer)) {
         health_add(health, FINDING_node_silent,
                    "node %u does not answer: its machine is not reachable, a firewall drops UDP, "
                    "it is overloaded or "
                    "hangs, %sor a node of another cluster uses its address%s",
-                   id, answer->was_asked_with_key ? "it has no keys, " : "",
+                   id, may_lack_keys ? "it has no keys, " : "",
                    can_replace(health) ? ". Only if it is lost for good: `thole member replace`"
                                        : "");
     } else {
@@ -141,7 +146,8 @@ void health_note_all_silent(struct health *health, const struct health_nodes *no
             "Start a stopped one with `thole start -c FILE --node N`",
             addresses, may_run || is_remote(nodes, 0) ? "a firewall blocks UDP, " : "",
             may_run ? "they are overloaded, " : "",
-            nodes->answers[0].was_asked_with_key ? " or no keys" : "");
+            may_run && nodes->answers[0].was_asked_with_key ? ", or " UNAVAILABLE_WITHOUT_KEYS
+                                                            : "");
     }
     for (uint32_t i = 0; i < nodes->count; i++) {
         health_note_silent(health, nodes, i);

@@ -542,6 +542,50 @@ static void relative_paths_start_at_the_folder_of_the_file(void **state)
     assert_string_equal(config.nodes[0].data, "../x/d/n1");
 }
 
+static void key_file_is_beside_a_configuration_that_has_a_folder(void **state)
+{
+    (void)state;
+    static char long_path[CONFIG_PATH_BYTES];
+    (void)snprintf(long_path, sizeof long_path, "%0*u/c.ini", (int)CONFIG_PATH_BYTES - 8, 0u);
+    static const char *const cases[][2] = {
+        {"c.ini", "cluster.keys"},
+        {"../x y/c.ini", "../x y/cluster.keys"},
+        {"/dev/shm/c.ini", "/dev/shm/cluster.keys"},
+        {"/proc/1/root/c.ini", "/proc/1/root/cluster.keys"},
+        {"/dev/stdin", ""},
+        {"/dev/fd/63", ""},
+        {"/proc/self/fd/11", ""},
+        {long_path, ""},
+    };
+    for (uint32_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct config config;
+        struct fault fault = {0};
+        assert_int_equal(config_parse(&config, cases[i][0], SHORTEST, sizeof SHORTEST - 1, &fault),
+                         0);
+        assert_string_equal(config.keys, cases[i][1]);
+        assert_false(config.has_keys_off);
+    }
+}
+
+#define WITH_KEYS(value) "[cluster]\nkeys =" value "\nid = 1\n[node 7]\naddress = 10.0.0.1:7000\n"
+
+static void only_none_turns_keys_off(void **state)
+{
+    (void)state;
+    static const char *const off[] = {WITH_KEYS("none"), WITH_KEYS(" None ; a test\r"),
+                                      WITH_KEYS(" \"NONE\"")};
+    for (uint32_t i = 0; i < sizeof off / sizeof off[0]; i++) {
+        const struct config config = parse(off[i]);
+        assert_true(config.has_keys_off && config.keys[0] == '\0');
+    }
+    const struct config named = parse(WITH_KEYS(" ./none"));
+    assert_string_equal(named.keys, "/etc/thole/./none");
+    assert_false(named.has_keys_off);
+    expect_refused(WITH_KEYS(""), 2, "`keys = none`");
+    expect_refused(WITH_KEYS(" Off"), 2, "`keys = none`");
+    expect_refused(WITH_KEYS(" false"), 2, "`keys = none`");
+}
+
 static void local_configuration_is_valid(void **state)
 {
     (void)state;
@@ -586,6 +630,8 @@ int main(void)
         cmocka_unit_test(values_that_do_not_fit_each_other_are_refused),
         cmocka_unit_test(missing_file_is_reported),
         cmocka_unit_test(relative_paths_start_at_the_folder_of_the_file),
+        cmocka_unit_test(key_file_is_beside_a_configuration_that_has_a_folder),
+        cmocka_unit_test(only_none_turns_keys_off),
         cmocka_unit_test(local_configuration_is_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -135,7 +135,7 @@ public final class Settings {
 
     /**
      * {@return a copy with a key} Without one the client reads the file that the variable
-     * THOLE_KEYS or the configuration names.
+     * THOLE_KEYS or the configuration names, or else cluster.keys beside the configuration.
      *
      * @param key the text of a key file
      */
