@@ -2,7 +2,6 @@
 #define _GNU_SOURCE /* explicit_bzero(), secure_getenv() */
 #include "engine/keys/key_file.h"
 
-#include "engine/base/mem_gaps.h"
 #include "engine/base/siphash.h"
 #include "engine/base/text/name.h"
 #include "engine/keys/key_text.h"
@@ -125,7 +124,9 @@ uint64_t key_file_stamp(const char *path)
 static int open_memory(struct key_file *file, struct fault *fault)
 {
     *file = (struct key_file){0};
-    if (mem_open_secret(&file->mem, sizeof *file->keys + KEY_FILE_BYTES_MAX + 1) != 0) {
+    /* Every client reads a file, which mostly has one line. */
+    if (mem_open_untouched(&file->mem, sizeof *file->keys + KEY_FILE_BYTES_MAX + 1) != 0 ||
+        mem_keep_secret(&file->mem) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory to read the keys");
         return -ENOMEM;
     }
@@ -137,8 +138,8 @@ static int open_memory(struct key_file *file, struct fault *fault)
 void key_file_close(struct key_file *file)
 {
     if (file->keys != NULL) {
-        mem_forget_gaps(file->mem.base, file->mem.used_bytes);
-        explicit_bzero(file->mem.base, file->mem.used_bytes);
+        explicit_bzero(file->keys, sizeof *file->keys);
+        explicit_bzero(file->text, file->text_bytes);
         mem_close(&file->mem);
     }
     *file = (struct key_file){0};
