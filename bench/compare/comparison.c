@@ -300,10 +300,7 @@ static json_t *make_notes(const struct pair *pair, const char *noun)
             json_decref(texts[1]);
         }
     }
-    json_t *unfair = traits_note_unfair(a, b);
-    if (unfair != NULL) {
-        json_array_append_new(notes, unfair);
-    }
+    traits_note_unfair(a, b, notes);
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
         note_side(pair->groups[side], side, noun, notes);
     }

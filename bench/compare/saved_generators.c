@@ -183,6 +183,7 @@ static json_t *run_json(const struct generators *set, struct result_sum *sum)
         "ratio_to_floor_outside_pauses",
         "lacks",
         "floor_valid",
+        "floor_frames",
         "elections",
         "ended_early",
         "generator_limited",

@@ -330,16 +330,41 @@ static bool is_on_a_nic(const struct traits *traits)
     return strncmp(net, "af_", strlen("af_")) == 0 || strncmp(net, "pci", strlen("pci")) == 0;
 }
 
-json_t *traits_note_unfair(const struct traits *a, const struct traits *b)
+static void note_unequal_links(const struct traits *a, const struct traits *b, json_t *notes)
 {
     const struct traits *on_nic = is_on_a_nic(a) ? a : b;
-    if (!is_on_a_nic(on_nic) || !is_udp_on_loopback(on_nic == a ? b : a)) {
-        return NULL;
+    if (is_on_a_nic(on_nic) && is_udp_on_loopback(on_nic == a ? b : a)) {
+        json_array_append_new(
+            notes, json_sprintf("this comparison is unfair to %s: udp ran on loopback, which has "
+                                "no bridge and passes up to 64 KiB as one packet. Run both on the "
+                                "same links, such as those of `thole lab`",
+                                traits_text(on_nic, TRAIT_NET)));
     }
-    return json_sprintf("this comparison is unfair to %s: udp ran on loopback, which has no bridge "
-                        "and passes up to 64 KiB as "
-                        "one packet. Run both on the same links, such as those of `thole lab`",
-                        traits_text(on_nic, TRAIT_NET));
+}
+
+static void note_unequal_keys(const struct traits *a, const struct traits *b, json_t *notes)
+{
+    const struct traits *keyed = json_string_length(a->texts[TRAIT_FRAMES]) > 0 ? a : b;
+    const struct traits *plain = keyed == a ? b : a;
+    const char *frames = traits_text(keyed, TRAIT_FRAMES);
+    if (frames[0] == '\0' || json_string_length(plain->texts[TRAIT_FRAMES]) > 0) {
+        return;
+    }
+    const char *target = traits_text(plain, TRAIT_TARGET);
+    json_array_append_new(
+        notes, strcmp(target, "thole") == 0
+                   ? json_sprintf("%s runs stand beside plain ones, and only they pay for keys. "
+                                  "THOLE_KEYS=none gives plain runs",
+                                  frames)
+                   : json_sprintf("thole's frames are %s, but the benchmark does not encrypt "
+                                  "those of %s. THOLE_KEYS=none gives thole plain frames too",
+                                  frames, target));
+}
+
+void traits_note_unfair(const struct traits *a, const struct traits *b, json_t *notes)
+{
+    note_unequal_links(a, b, notes);
+    note_unequal_keys(a, b, notes);
 }
 
 const char *traits_title(enum trait trait)

@@ -67,9 +67,9 @@ const char *traits_text(const struct traits *traits, enum trait trait);
  */
 json_t *traits_contrast(const struct traits *own, const struct traits *other, enum trait trait);
 
-/* Returns a sentence if one run has UDP on loopback and the other a port on a NIC; otherwise NULL.
- */
-json_t *traits_note_unfair(const struct traits *a, const struct traits *b);
+/* Add a sentence to the array for each burden that only one of the runs has: a NIC where the other
+ * has UDP on loopback, and keys. */
+void traits_note_unfair(const struct traits *a, const struct traits *b, json_t *notes);
 
 /* The name of a trait in messages, such as "the machine's CPU". */
 const char *traits_title(enum trait trait);

@@ -122,7 +122,7 @@ void summary_print_head(const struct summary *summary, FILE *out)
         fprintf(out, "%u durable nodes over udp (MTU %u)", config->nodes.node_count,
                 ports_loopback_mtu());
     }
-    fprintf(out, ", election %s-%s, heartbeat %s\n",
+    fprintf(out, ", %s, election %s-%s, heartbeat %s\n", config->frames,
             units_exact_duration(config->nodes.election_min_ns, text[0]),
             units_exact_duration(config->nodes.election_max_ns, text[1]),
             units_exact_duration(config->nodes.heartbeat_ns, text[2]));

@@ -5,10 +5,6 @@
 const FAULTS = {kill: "killed", pause: "paused", cut: "cut off", restart: "restarted",
     command: "hit by a command"};
 
-/** @type {Record<string, string>} */
-const KEYS = {plain: "no keys", authenticated: "keys authenticate the frames",
-    encrypted: "keys encrypt the frames"};
-
 /**
  * The acknowledgements around the fault, in the median and in the worst repetition.
  * @param {any[]} repetitions

@@ -101,12 +101,14 @@ static json_t *unfair_json(const struct saved_runs *saved)
     json_t *notes = json_object();
     for (uint32_t i = 0; i < saved->group_count; i++) {
         for (uint32_t k = 0; k < i; k++) {
-            json_t *note =
-                traits_note_unfair(&saved->groups[i].runs->traits, &saved->groups[k].runs->traits);
-            if (note != NULL) {
-                json_object_set_new(notes, json_string_value(note), json_true());
-                json_decref(note);
+            json_t *found = json_array();
+            traits_note_unfair(&saved->groups[i].runs->traits, &saved->groups[k].runs->traits,
+                               found);
+            for (size_t at = 0; at < json_array_size(found); at++) {
+                json_object_set_new(notes, json_string_value(json_array_get(found, at)),
+                                    json_true());
             }
+            json_decref(found);
         }
     }
     return notes;

@@ -11,7 +11,7 @@ interface PageData {
     failovers: SavedFile[];
     /** The folders of runs without a result. */
     unfinished: string[];
-    /** Its keys are sentences on networks that do not compare. */
+    /** Its keys are sentences on networks and keys that do not compare. */
     unfair: Record<string, true>;
 }
 

@@ -223,7 +223,8 @@ function floorCard(groups) {
     reasons.push(...groups.filter((group) => shownResult(group).floor_valid === false).map(
         (group) => element("p.caption", `${group.system} beat its floor, which is NOT VALID`)));
     return card("floor", "Floor and pauses of the machine",
-        `${repetitionCaption(groups)}. Floor: a commit's frames and writes without the engine`,
+        `${repetitionCaption(groups)}. Floor: a commit's frames and writes without the engine. ` +
+        "It does not encrypt",
         table(["system", "durable write", "client echo", "peer echo", "floor p50", "floor p99",
             "response p99", "outside pauses", "pauses", "longest", "of the time"], rows),
         ...reasons);
@@ -292,6 +293,10 @@ function folded(title, value) {
         element("pre", JSON.stringify(value, null, 2)));
 }
 
+/** @type {Record<string, string>} */
+const KEYS = {plain: "no keys", authenticated: "keys authenticate the frames",
+    encrypted: "keys encrypt the frames"};
+
 /** @param {Group[]} groups of one load */
 function setupCard(groups) {
     return card("setup", "Machine and command line", repetitionCaption(groups),
@@ -302,7 +307,8 @@ function setupCard(groups) {
                 : config.target_version;
             const system = [`${config.target ?? "thole"} ${version ?? ""}`.trim(),
                 config.target_settings, config.net && `over ${config.net}`,
-                config.mtu && `MTU ${config.mtu}`, config.client && `client: ${config.client}`];
+                config.mtu && `MTU ${config.mtu}`, KEYS[config.frames],
+                config.client && `client: ${config.client}`];
             return [
                 element("h3", dot(colorOf(group.system)), group.system),
                 element("p", system.filter(Boolean).join(" · ")),

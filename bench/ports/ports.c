@@ -6,6 +6,7 @@
 
 #include "bench/ports/veth.h"
 #include "engine/base/clock.h"
+#include "engine/tools/common/key_store.h"
 #include "net/dpdk/client/shared_port.h"
 #include "net/dpdk/nic_dpdk.h"
 #include "net/dpdk/nic_dpdk_port.h"
@@ -359,19 +360,57 @@ int ports_open(struct ports *ports, const struct ports_config *config, struct fa
     return result == 0 ? open_each(ports, config, fault) : result;
 }
 
+/* A port gets `drawn`, or without these the keys of the file. */
+static int give_keys(struct ports *ports,
+                     uint32_t number,
+                     const struct seal_keys *drawn,
+                     const char *path,
+                     struct port_owner owner,
+                     struct fault *fault)
+{
+    ASSERT(number < ports->open_count);
+    ASSERT(ports->keyed[number] == NULL);
+    struct nic **keyed = &ports->keyed[number];
+    *keyed = ports->nics[number];
+    int result = drawn != nullptr ? port_keys_set(keyed, drawn, owner, fault)
+                                  : port_keys_load(keyed, path, owner, fault);
+    if (seal_is_layer(*keyed)) {
+        ports->bytes += seal_facts(*keyed).memory_bytes;
+    }
+    return result;
+}
+
 int ports_give_keys(struct ports *ports,
                     uint32_t number,
                     const char *path,
                     struct port_owner owner,
                     struct fault *fault)
 {
-    ASSERT(number < ports->open_count);
-    ASSERT(ports->keyed[number] == NULL);
-    ports->keyed[number] = ports->nics[number];
-    int result = port_keys_load(&ports->keyed[number], path, owner, fault);
-    if (seal_is_layer(ports->keyed[number])) {
-        ports->bytes += seal_facts(ports->keyed[number]).memory_bytes;
+    return give_keys(ports, number, nullptr, path, owner, fault);
+}
+
+static int draw_key(struct key_file *file, struct fault *fault)
+{
+    struct key_lines lines = {};
+    int result = key_lines_draw(&lines, KEY_NAME_NODES, NIC_ROLE_NODE, fault);
+    if (result == 0) {
+        lines.text[lines.bytes - 1] = '\0'; /* In place of the line end. */
+        result = key_file_open_text(file, lines.text, fault);
     }
+    key_lines_close(&lines);
+    return result;
+}
+
+int ports_give_all_keys(struct ports *ports, uint64_t cluster, struct fault *fault)
+{
+    const struct key_choice choice = key_file_choose(nullptr);
+    struct key_file drawn = {};
+    int result = choice.origin == KEY_ORIGIN_DEFAULT ? draw_key(&drawn, fault) : 0;
+    for (uint32_t i = 0; i < ports->open_count && result == 0; i++) {
+        const struct port_owner owner = {cluster, (uint8_t)(i + 1 < ports->open_count ? i + 1 : 0)};
+        result = give_keys(ports, i, drawn.keys, choice.path, owner, fault);
+    }
+    key_file_close(&drawn);
     return result;
 }
 

@@ -85,6 +85,10 @@ MUST_USE int ports_give_keys(struct ports *ports,
                              struct port_owner owner,
                              struct fault *fault);
 
+/* The same for the nodes and the client of ports_open(). Unless THOLE_KEYS is set, they get a new
+ * key that is in no file. */
+MUST_USE int ports_give_all_keys(struct ports *ports, uint64_t cluster, struct fault *fault);
+
 void ports_close(struct ports *ports);
 
 /* Announce the calling thread to DPDK, if the ports use DPDK. */

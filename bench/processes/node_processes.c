@@ -7,12 +7,14 @@
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
+#include "engine/tools/common/key_store.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #define HEALTHY_WAIT_NS   30000000000ull /* Beside the time for elections. */
 #define HEALTHY_ELECTIONS 10u
@@ -64,6 +66,17 @@ static int create_config(struct node_processes *nodes, struct fault *fault)
     /* The user has given flags and no file, so a refused value is reported without its line. */
     return config_load_generated(&nodes->cluster, nodes->path,
                                  "the nodes refuse these flags (--log-size is `size`)", fault);
+}
+
+static int draw_key(struct node_processes *nodes, struct fault *fault)
+{
+    const struct key_choice choice = key_file_choose(&nodes->cluster);
+    if (choice.origin != KEY_ORIGIN_DEFAULT) {
+        return 0;
+    }
+    ASSERT(choice.path != nullptr); /* RUN_FOLDER_PATH_BYTES leaves room for it. */
+    nodes->has_drawn_key = key_store_create_for_nodes(choice.path, fault) == 0;
+    return fault_errno(fault);
 }
 
 /* ---- The processes. ---- */
@@ -194,7 +207,8 @@ int node_processes_open(struct node_processes *nodes,
     nodes->config = *config;
     nodes->config.group_count = config->group_count > 0 ? config->group_count : 1;
     if (run_folder_open(&nodes->folder, config->folder, fault) != 0 ||
-        create_config(nodes, fault) != 0 || (config->durable && format_logs(nodes, fault) != 0)) {
+        create_config(nodes, fault) != 0 || draw_key(nodes, fault) != 0 ||
+        (config->durable && format_logs(nodes, fault) != 0)) {
         return fault_errno(fault);
     }
     for (uint32_t i = 0; i < config->node_count; i++) {
@@ -208,5 +222,9 @@ int node_processes_open(struct node_processes *nodes,
 void node_processes_close(struct node_processes *nodes)
 {
     child_stop_all(nodes->children, VOTERS_MAX, CHILD_STOP_NS);
+    if (nodes->has_drawn_key) {
+        (void)unlink(nodes->cluster.keys);
+        nodes->has_drawn_key = false;
+    }
     run_folder_close(&nodes->folder);
 }

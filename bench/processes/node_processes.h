@@ -1,8 +1,8 @@
 /* node_processes.h: a new cluster whose nodes are child processes, over udp on 127.0.0.1.
  *
  * The nodes are what a user starts: `thole format` and `thole start` with a configuration file. The
- * run's folder has that file, and for node N the log in nN and the messages in nN.txt. This module
- * must not know the load.
+ * run's folder has that file, and for node N the log in nN and the messages in nN.txt. Unless
+ * THOLE_KEYS is set, it also has a new key while the nodes run. This module must not know the load.
  */
 #ifndef BENCH_PROCESSES_NODE_PROCESSES_H
 #define BENCH_PROCESSES_NODE_PROCESSES_H
@@ -38,6 +38,7 @@ struct node_processes {
     struct config cluster;             /* What that file says. */
     struct child children[VOTERS_MAX]; /* Node N is at N - 1, as in `cluster`. */
     struct cluster_view view;          /* Its health is that at the end of the last wait. */
+    bool has_drawn_key;
 };
 
 /* The functions with a fault return 0, or -errno with `fault` set. */
@@ -57,7 +58,7 @@ MUST_USE int node_processes_wait_healthy(struct node_processes *nodes, struct fa
 /* Fail with the last messages of a node whose process has ended. */
 MUST_USE int node_processes_check(struct node_processes *nodes, struct fault *fault);
 
-/* Stop the nodes, and remove a temporary folder. */
+/* Stop the nodes, and remove their drawn key and a temporary folder. */
 void node_processes_close(struct node_processes *nodes);
 
 #endif

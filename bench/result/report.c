@@ -61,10 +61,10 @@ static void print_row(FILE *out, const char *title, const struct histogram *h)
     fputc('\n', out);
 }
 
-static void print_head(FILE *out, const char *title)
+static void print_head(FILE *out, const char *title, const char *remark)
 {
-    fprintf(out, "\n%-26s %8s %8s %8s %8s %8s %8s\n", title, "p50", "p90", "p99", "p99.9", "p99.99",
-            "max");
+    fprintf(out, "\n%-26s %8s %8s %8s %8s %8s %8s%s\n", title, "p50", "p90", "p99", "p99.9",
+            "p99.99", "max", remark);
 }
 
 /* Print an option of some nodes that changes the result. */
@@ -141,9 +141,7 @@ static void print_load(const struct result *result, FILE *out)
     } else if (config->frame_bytes != 0) {
         fprintf(out, " (frames of %u bytes)", config->frame_bytes);
     }
-    if (config->frames != NULL && strcmp(config->frames, "plain") != 0) {
-        fprintf(out, ", %s", config->frames);
-    }
+    result_print_text(out, ", ", config->frames, "");
     fprintf(out, ", %u bytes a record, ", config->size_bytes);
     if (config->closed) {
         fprintf(out, "closed loop, %u in flight", config->outstanding);
@@ -313,7 +311,7 @@ static bool is_brief(const struct result *result)
 
 static void print_latencies(const struct result *result, FILE *out)
 {
-    print_head(out, "latency, us");
+    print_head(out, "latency, us", "");
     print_row(out, "response, from due time", result->response);
     if (result->pauses.count > 0) {
         print_row(out, "... outside pauses", result->outside);
@@ -337,7 +335,8 @@ static void print_stages(const struct result *result, FILE *out)
     }
     struct histogram *by_records = malloc(sizeof *by_records);
     ASSERT(by_records != NULL);
-    print_head(out, result->config.closed ? "stages of a commit, us" : "stages, by records, us");
+    print_head(out, result->config.closed ? "stages of a commit, us" : "stages, by records, us",
+               "");
     for (uint32_t i = 0; i < STAGE_COUNT; i++) {
         stages_by_records(result, i, by_records);
         print_row(out, stages_titles[i], by_records);
@@ -370,7 +369,7 @@ static void print_floor(const struct result *result, FILE *out)
             continue;
         }
         if (printed++ == 0) {
-            print_head(out, "floor of the same run, us");
+            print_head(out, "floor of the same run, us", " (does not encrypt)");
         }
         print_row(out, rows[i].title, rows[i].latency);
     }

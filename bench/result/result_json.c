@@ -453,6 +453,8 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(
         object, "floor_valid",
         or_null(result->floors.commit != NULL, json_boolean(!result_beats_floor(result))));
+    json_object_set_new(object, "floor_frames",
+                        or_null(result->floors.commit != NULL, json_string("plain")));
     json_object_set_new(object, "latency_trusted", json_boolean(result->latency_why[0] == '\0'));
     json_object_set_new(object, "latency_why", text(result->latency_why));
     json_object_set_new(object, "warmup_too_short", json_boolean(result->warmup_too_short));

@@ -47,6 +47,7 @@ static void print_shared(const struct plan *plan, const struct measurement *firs
     if (mtu > 0) {
         printf(" (MTU %lld)", mtu);
     }
+    result_print_text(stdout, ", ", input_text(first->config, "frames", ""), "");
     if (!plan_varies(plan, AXIS_GROUPS) && first->groups > 1) {
         printf(", %u groups", first->groups);
     }
@@ -81,7 +82,8 @@ static void print_heading(const struct sweep *sweep)
     const struct plan *plan = sweep->plan;
     char objective[OBJECTIVE_TEXT_BYTES];
     print_shared(plan, &sweep->runs[0].measurement);
-    printf("latencies in us, from the due time; floor: p50 of the machine's commit floor");
+    printf("latencies in us, from the due time; floor: p50 of the machine's commit floor, which "
+           "does not encrypt");
     if (plan_varies(plan, AXIS_GROUPS) || sweep->runs[0].measurement.groups > 1) {
         printf("\neach group gets the load; achieved/s is the sum of the groups");
     }

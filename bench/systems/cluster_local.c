@@ -172,12 +172,7 @@ static int open_ports(struct cluster_local *cluster, struct fault *fault)
         .eal = cluster->options->eal,
     };
     int result = ports_open(&cluster->ports, &ports, fault);
-    for (uint32_t i = 0; i <= cluster->node_count && result == 0; i++) {
-        const struct port_owner owner = {cluster->cluster,
-                                         (uint8_t)(i < cluster->node_count ? i + 1 : 0)};
-        result = ports_give_keys(&cluster->ports, i, key_file_path(NULL), owner, fault);
-    }
-    return result;
+    return result == 0 ? ports_give_all_keys(&cluster->ports, cluster->cluster, fault) : result;
 }
 
 static struct format_config choose_format(const struct cluster_local *cluster, uint32_t number)

@@ -4,7 +4,7 @@ import os
 import resource
 
 import harness
-from harness import thole
+from harness import keys, thole
 from harness.benchmark import has_records_and_floor
 from harness.cluster import Case
 
@@ -57,10 +57,9 @@ class Writers(Case):
         self.assertEqual(found["readers"]["out_of_order"], 0)
 
     def test_an_open_loop_works_with_keys_groups_and_seven_nodes(self):
-        keys = os.path.join(self.made.folder, "all.keys")
-        self.assertEqual(thole("key", "new", "all", "node", "--output", keys).returncode, 0)
+        path = keys.write(os.path.join(self.made.folder, "all.keys"), keys.UNENCRYPTED)
         found = self.verified("--rate", "1k", "--writers", "5", "--groups", "2", "--nodes", "7",
-                              "--no-floor", *SMALL, env={**os.environ, "THOLE_KEYS": keys})
+                              "--no-floor", *SMALL, env=keys.environment(path))
         self.assertEqual(found["config"]["frames"], "authenticated")
         self.assertEqual(found["counts"]["acked"], round(2000 * found["config"]["duration_s"]))
 

@@ -398,11 +398,14 @@ class OtherRuns(PageCase):
     def test_early_answers_a_stall_and_an_unfair_network_are_named(self):
         save(self.path("runs", "udp"), result(changes={**fixtures.EARLY, "config.net": "udp"}))
         save(self.path("runs", "xdp"), result(changes={
-            "config.net": "af_xdp",
+            "config.net": "af_xdp", "config.frames": "encrypted",
             "p99_set_by": {"stall": "disk", "text": "a stall of the disk"}}))
         self.open("runs")
-        for words in ["87.5 %", "700 µs", "Early: ", "unfair to af_xdp", "a stall of the disk"]:
+        for words in ["87.5 %", "700 µs", "Early: ", "unfair to af_xdp", "a stall of the disk",
+                      "runs stand beside plain ones"]:
             self.assertIn(words, self.text("#summary"))
+        for words in ["keys encrypt the frames", "It does not encrypt"]:
+            self.assertIn(words, self.text("body"))
 
     def test_a_failover_shows_its_tail_reader_its_version_and_its_keys(self):
         for name, config in [("old", {}), ("new", {"target_version": "0.8.0 (abc)",

@@ -107,6 +107,15 @@ class Questions(CommandCase):
             self.runs(result(changes={"config.net": "udp", "config.mtu": mtu}), xdp)
             self.assertEqual("unfair" in self.compare()[0], mtu > 1500)
 
+    def test_keys_on_one_side_only_are_named(self):
+        encrypted = result(changes={"config.frames": "encrypted"})
+        for changes, words in [({}, "plain ones"), ({"config.frames": "plain"}, "plain ones"),
+                               ({"config.target": "etcd"}, "does not encrypt those of etcd")]:
+            self.runs(result(changes=changes), encrypted)
+            self.assertIn(words, self.compare()[0])
+        self.runs(encrypted, encrypted)
+        self.assertNotIn("THOLE_KEYS", self.compare()[0])
+
     def test_early_answers_have_their_share_and_their_time_until_durable(self):
         self.runs(result(), result(changes=fixtures.EARLY))
         self.assertRegex(self.compare()[0], r"early_share +- +87.5 %.*\n +durable_p50 +- +700 us")

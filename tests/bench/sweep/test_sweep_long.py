@@ -96,7 +96,7 @@ class Sweeps(CommandCase):
         self.assertIn(process.returncode, [0, 1], process.stderr)
         self.assertRegex(process.stdout.splitlines()[0], r"records/s.*p99")
         self.assertRegex(process.stdout,
-                         r"3 replicas over ring \(frames of \d+ bytes\), 256 bytes a record, open")
+                         r"3 replicas over ring \(frames of \d+ bytes\), encrypted, 256 bytes")
         self.assertEqual(os.listdir(self.folder), [])
 
 

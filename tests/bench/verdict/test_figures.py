@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import harness
-from harness import thole
+from harness import keys, thole
 from harness.benchmark import began_late, later_and_later
 from harness.cluster import Case
 
@@ -38,6 +38,20 @@ class Figures(Case):
                                 "--duration", "100ms")
             self.assertGreater(found["cost_per_record"]["servers_cpu_ns"], 8e6, worker)
 
+    def test_own_clusters_encrypt_unless_the_variable_says_otherwise(self) -> None:
+        path = keys.write(self.path("own.keys"), keys.UNENCRYPTED)
+        for place in [], ["--processes"]:
+            for value, frames in (None, "encrypted"), (path, "authenticated"), ("none", "plain"):
+                done = thole("bench", "run", "--warmup", "0", "--idle", "block", "--closed", *place,
+                             "--nodes", "2", "--durability", "memory", "--log-size", "16MiB",
+                             "--duration", "100ms", "--dir", "kept", "--out", "out",
+                             cwd=self.folder, env=keys.environment(value))
+                self.assertRegex(done.stdout, f"(?s), {frames}, .*floor.*not encrypt", done.stderr)
+                found = json.loads(Path(self.folder, "out", "result.json").read_bytes())
+                self.assertEqual((found["config"]["frames"], found["floor_frames"]),
+                                 (frames, "plain"))
+                self.assertEqual(list(Path(self.folder).rglob("*.keys")), [Path(path)])
+
     def test_the_time_to_seal_a_record_is_measured(self) -> None:
         for place in [], ["--processes"]:
             for duration in harness.longer_and_longer(300):
@@ -50,9 +64,10 @@ class Figures(Case):
     def test_the_nodes_say_how_they_run_and_not_the_file_of_the_client(self) -> None:
         made, _ = self.healthy(count=1, storage="retention = 2MiB\n", groups=1)
         text = Path(made.path).read_text("ascii").partition("[net]")[0]
-        Path(self.folder, "client.ini").write_text(
+        path = Path(made.folder, "client.ini")
+        path.write_text(
             text + "[net]\nspec = af_packet:eth7\n[storage]\ndurability = memory\n", "ascii")
-        config = self.result("-c", "client.ini", "--closed", "--duration", "100ms")["config"]
+        config = self.result("-c", str(path), "--closed", "--duration", "100ms")["config"]
         self.assertEqual((config["net"], config["durability"], config["retention_bytes"]),
                          ("udp", "dsync", 2 << 20))
 
