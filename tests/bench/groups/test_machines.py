@@ -19,6 +19,7 @@ WITH_SOCKETS, WITH_XDP = (re.findall(r"^    (\w+)\$ (.*)$", part, re.M)
                           for part in PAGE.split("## With AF_XDP"))
 CONFIG = re.search(r"```ini\n(.*?)```", PAGE, re.S)[1]
 CONFIG = CONFIG.replace("4GiB", "32MiB").replace("2GiB", "8MiB\nsegment = 1MiB")
+NEW_KEY = re.search(r"`thole (key new .*?)`", PAGE)[1]
 HOSTS = {"node": ["node1", "node2", "node3"], "generator": ["generator1", "generator2"]}
 DELAY_MS = 20
 HOPS = 4  # Of a commit: to the leader, to a follower, and both back.
@@ -49,6 +50,9 @@ class Machines(harness.Case):
             pathlib.Path(self.path(host, "messages")).touch()
             with open(self.path(host, "cluster.ini"), "w", encoding="ascii") as file:
                 file.write(f"{CONFIG}[raft]\n{cluster.STEADY}")
+        self.assert_exit(harness.thole(*NEW_KEY.split(), cwd=self.folder), 0)
+        for host in self.net.names:
+            shutil.copy(self.path("cluster.keys"), self.path(host))
 
     def start(self, host, command, **variables):
         command = re.sub(r"^thole ", f"{harness.THOLE} ", command.removesuffix(" &"))
@@ -114,6 +118,7 @@ class Machines(harness.Case):
         load = load.replace("20k", "100").replace("10s", "1s --json")
         run = json.loads(self.enter("generator", load, codes=(0, 1))[0])
         self.assertGreater(run["counts"]["acked"], 0)
+        self.assertEqual(run["config"]["frames"], "encrypted")
         self.assertIsNone(run["floors_why"])
         self.enter("generator", report)
 
