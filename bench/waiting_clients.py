@@ -6,7 +6,6 @@ judges the goals. Disks with a slow flush need root.
 """
 import argparse
 import contextlib
-import os
 import pathlib
 import signal
 import sys
@@ -14,6 +13,7 @@ import tempfile
 
 from measurements import network
 from measurements.catalog import COMPARISONS, prepare
+from measurements.key_file import ignore_users_cluster
 from measurements.peers_programs import BUILD, Unavailable
 from measurements.processes import PATIENCE_S, Failed
 from measurements.setup import Setup
@@ -54,7 +54,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--groups", type=int, default=usual.groups, metavar="N",
         help="Raft groups; the table has the sum of their rates, and the latencies of the slowest "
         "(%(default)s)")
-    add("--keys", action="store_true", help="authenticate all frames")
+    add("--keys", action="store_true", help="encrypt all frames, which is the default")
     add("--rounds", type=int, default=usual.rounds, metavar="N",
         help="turns of each build (%(default)s)")
     add("--seconds", type=float, default=usual.length_s, metavar="N",
@@ -76,11 +76,10 @@ def main() -> int:
     for number in signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, signal.default_int_handler)
     options = parse_arguments()
-    for name in "THOLE_KEYS", "THOLE_NET", "THOLE_CONFIG":  # They belong to the user's cluster.
-        os.environ.pop(name, None)
+    ignore_users_cluster()
     setup = Setup(options.build, other_build=options.against)
-    plan = Plan(options.disks, options.clients, options.nodes, options.groups, options.keys,
-                options.rounds, options.seconds)
+    plan = Plan(options.disks, options.clients, options.nodes, options.groups, options.rounds,
+                options.seconds)
     try:
         prepare(COMPARISONS["waiting"], setup, builds=False)
         network.enter()

@@ -12,6 +12,7 @@ from typing import Any
 
 from . import disk_interrupts, network
 from .built import LOAD, MANY_CLIENTS, XDP_SOCKETS
+from .key_file import draw_keys
 from .processes import PATIENCE_S, Failed, call, call_json, running
 from .switch import Switch
 
@@ -173,7 +174,8 @@ def write_config(row: Row, port: int, durability: str, raft: str) -> None:
     nodes = "".join(f"[node {number}]\naddress = {subnet}.{number}:{port}\ndata = logs/n{number}\n"
                     for number in range(1, row.nodes + 1))
     pathlib.Path("cluster.ini").write_text(
-        f"[cluster]\nid = 1\n{nodes}[storage]\ndurability = {durability}\nsize = 128MiB\n"
+        f"[cluster]\nid = 1\n{draw_keys(pathlib.Path())}{nodes}"
+        f"[storage]\ndurability = {durability}\nsize = 128MiB\n"
         f"segment = 4MiB\nretention = 32MiB\n[raft]\nscrub = 0\n{raft}", encoding="ascii")
 
 

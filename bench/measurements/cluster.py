@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from .built import LOAD
+from .key_file import draw_keys
 from .processes import PATIENCE_S, Failed, call, call_json, running
 
 PORT_BASE = 7000
@@ -33,12 +34,20 @@ class Cluster:
         self.thole = self.build / "thole"
         self.nodes = range(1, self.count + 1)
         self.folder = pathlib.Path(tempfile.mkdtemp(dir=".")).resolve()
+        self.keys = draw_keys(self.folder)
         self.config = self.write("cluster.ini", self.nodes, self.host, self.durability)
         for number, device in enumerate(self.devices):
             group, place = divmod(number, self.count)
             (self.folder / f"n{place + 1}{f'.{group}' if group else ''}").symlink_to(device)
         for node in self.nodes if self.durability == "dsync" else []:
             call(self.thole, "format", "-c", self.config, "--node", node)
+
+    def change_mode(self, mode: str) -> None:
+        """Give the stopped nodes, and their clients, one of key_file.MODES."""
+        self.keys = draw_keys(self.folder, mode)
+        self.write(self.config.name, self.nodes, self.host, self.durability)
+        for node in self.nodes if self.durability == "dsync" else []:
+            call(self.thole, "key", "forget", "-c", self.config, "--node", node)
 
     def address(self, node: int) -> str:
         return f"{self.host.format(node)}:{self.port_base + node}"
@@ -48,13 +57,15 @@ class Cluster:
                            f"data = n{node}\n" for node in nodes)
         groups = f"groups = {self.groups}\n" if self.groups > 1 else ""
         (self.folder / name).write_text(
-            f"[cluster]\nid = 1\n{groups}{sections}[storage]\ndurability = {durability}\n"
+            f"[cluster]\nid = 1\n{self.keys}{groups}{sections}"
+            f"[storage]\ndurability = {durability}\n"
             f"size = {self.log_mib}MiB\nsegment = 4MiB\nretention = {self.log_mib * 5 // 8}MiB\n"
             f"[raft]\nscrub = 0\n{self.raft}", encoding="ascii")
         return self.folder / name
 
     @contextlib.contextmanager
-    def serving(self, flags: str = "", before: Sequence[object] = ()) -> Iterator[list[int]]:
+    def serving(self, flags: str = "", before: Sequence[object] = (),
+                loses_node: bool = False) -> Iterator[list[int]]:
         """Yield the nodes' process ids once they are healthy. `before` precedes each command."""
         messages = self.folder / "messages"
         with contextlib.ExitStack() as stack, messages.open("wb") as file:
@@ -64,8 +75,8 @@ class Cluster:
                 own_session=self.like_services))
                 for node in self.nodes]
 
-            def require(holds: bool) -> None:
-                if not holds or any(process.poll() is not None for process in started):
+            def require(holds: bool, ended_max: int = 0) -> None:
+                if not holds or sum(process.poll() is not None for process in started) > ended_max:
                     raise Failed(f"the nodes do not serve: {messages.read_text('utf-8')[-2000:]}")
             with running(*before, self.thole, "check", "-c", self.config, "--wait",
                          f"{PATIENCE_S}s") as check:
@@ -74,7 +85,7 @@ class Cluster:
                         check.wait(0.1)
                     require(not check.returncode)
             yield [process.pid for process in started]
-            require(True)
+            require(True, loses_node)
 
     def load(self, seconds: float, *words: object, config: pathlib.Path | None = None,
              before: Sequence[object] = (), touches_memory: bool = True) -> Any:

@@ -3,35 +3,34 @@ import pathlib
 import shlex
 import subprocess
 
-from .keys import with_keys
 from .peers_table import Json
 from .processes import await_line, call_json, running
 from .setup import Setup
 from .table import Figure, Goal, Table, numbers
 
-# What happens, the flags of `thole bench failover`, the mode of the frames, the repetitions, and
-# the goals in ms for the medians of the writer and the tail. To the other nodes, a leader that is
-# cut off looks like a dead machine.
+# What happens, the flags of `thole bench failover`, the repetitions, and the goals in ms for the
+# medians of the writer and the tail. To the other nodes, a leader that is cut off looks like a dead
+# machine.
 LAB = "lab up "
 ROWS = [
-    ("its process dies", "--fault kill", "plain", 31, (20, 30)),
-    ("the same, of five nodes with keys", "--fault kill --nodes 5", "encrypted", 15, (20, 30)),
-    ("the same, of three nodes on `af_xdp` with their own addresses", LAB + "--net af_xdp", "plain",
-     31, (15, 30)),
-    ("a planned restart", "--fault restart", "plain", 15, (20, 30)),
-    ("its machine dies", "--fault cut", "plain", 21, (300, 300)),
-    ("the same, with short timers", "--fault cut --election 20ms-30ms", "plain", 21, (35, 45)),
-    ("its process hangs", "--fault pause", "plain", 11, (300, 300)),
+    ("its process dies", "--fault kill", 31, (20, 30)),
+    ("the same, of five nodes", "--fault kill --nodes 5", 15, (20, 30)),
+    ("the same, of three nodes on `af_xdp` with their own addresses", LAB + "--net af_xdp", 31,
+     (15, 30)),
+    ("a planned restart", "--fault restart", 15, (20, 30)),
+    ("its machine dies", "--fault cut", 21, (300, 300)),
+    ("the same, with short timers", "--fault cut --election 20ms-30ms", 21, (35, 45)),
+    ("its process hangs", "--fault pause", 11, (300, 300)),
 ]
 
 
-def run(setup: Setup, flags: str, mode: str, count: int) -> Json:
+def run(setup: Setup, flags: str, count: int) -> Json:
     """Flags that begin with LAB create a lab, whose leader is killed."""
     bench = [setup.thole, "bench", "failover", "--json", "--rate=1k", "--at=300ms",
              "--repeat", setup.rounds(count)]
     found: Json
     if not flags.startswith(LAB):
-        found = call_json(*with_keys(mode), *bench, "--log-size=64MiB", *flags.split(), good=(0, 1))
+        found = call_json(*bench, "--log-size=64MiB", *flags.split(), good=(0, 1))
         return found
     folder = pathlib.Path("lab").absolute()
     lab = f"{shlex.quote(str(setup.thole))} lab {{}} $THOLE_NODE >/dev/null"
@@ -47,10 +46,10 @@ def run(setup: Setup, flags: str, mode: str, count: int) -> Json:
 def measure(setup: Setup) -> Table:
     table = Table(["the leader", "flags", "faults", "writer, median", "writer, worst",
                    "reader, median", "reader, worst"])
-    for title, flags, mode, count, goals_ms in ROWS:
+    for title, flags, count, goals_ms in ROWS:
         if not setup.permitted([flags]):
             continue
-        found = run(setup, flags, mode, count)
+        found = run(setup, flags, count)
         setup.failures += [f"`{flags}`: {reason}" for reason in found["invalid_reasons"]]
         if not found["repetitions"]:
             continue

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from .commands import result_of
-from .peers_table import Json, describe_load, notes_on_moves, servers_cpus
+from .peers_table import Json, describe_load, notes_on_frames, notes_on_moves, servers_cpus
 from .setup import FLOOR, P50, P99, RATE, Setup, has_floor
 from .table import Figure, Goal, Table, gain, numbers
 
@@ -97,7 +97,8 @@ def run(setup: Setup, plan: Plan, headings: Sequence[str]) -> tuple[Table, list[
                            for why in reasons if why]
         runs = results_of(row)
         rows.append(Row(row, runs, of_thole.setdefault(row["load"], runs)))
-    notes = [setup.describe_rounds(plan.rounds, plan.length_s), *notes_on_moves(found["rows"])]
+    notes = [setup.describe_rounds(plan.rounds, plan.length_s), *notes_on_frames(found["rows"]),
+             *notes_on_moves(found["rows"])]
     late = [is_only_late(run) for row in found["rows"] for run in row["runs"]]
     if any(late):
         notes.append(f"Runs that a late sender made invalid count like the others: {sum(late)} of "

@@ -6,7 +6,8 @@ one, because a bar beside a gap would read as a comparison.
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from .peers_table import Json, describe_load, format_median, format_rate, format_us, notes_on_moves
+from .peers_table import (Json, describe_load, format_median, format_rate, format_us,
+                          notes_on_frames, notes_on_moves)
 from .svg import GREY, LIGHT_BLUE, MARGIN, MUTED, ORANGE, TEXT, WIDTH, line, picture, text
 
 NAME_WIDTH, LABEL_WIDTH, LINE_HEIGHT, BAR_HEIGHT = 176, 58, 22, 14  # Pixels.
@@ -87,4 +88,4 @@ def as_svg(title: str, rows: Sequence[Json]) -> str:
                      "election or too short a warm-up.")
     notes += dict.fromkeys(f"NOT DURABLE: {row['system']}" for row in rows
                            if row["durable"] is False)
-    return picture(parts, notes + notes_on_moves(rows), y)
+    return picture(parts, notes + notes_on_frames(rows) + notes_on_moves(rows), y)

@@ -99,6 +99,7 @@ def row_of(runs: Sequence[Run]) -> Json:
         "version": config.get("target_version"),
         "settings": config.get("target_settings"),
         "nodes": config.get("nodes"),
+        "frames": config.get("frames"),
         "valid_count": len(valid),
         **{name: spread_of([value_at(result, *keys) for result in valid
                             if keys[0] != "floors_ns" or result.get("floor_valid") is not False])
@@ -180,13 +181,22 @@ def notes_on_moves(rows: Sequence[Json]) -> list[str]:
             "That can shorten their tail." for row in rows if row["moved_to_one_cpu_count"]]
 
 
+def notes_on_frames(rows: Sequence[Json]) -> list[str]:
+    """Only thole has keys, so its figures alone include their cost."""
+    modes = {row["system"]: row["frames"] for row in rows if row["frames"] is not None}
+    notes = [f"The frames of {system} are {mode}." for system, mode in modes.items()]
+    if set(modes.values()) - {"plain"}:
+        notes[-1] += " Other systems and the floor neither encrypt nor authenticate."
+    return notes
+
+
 def notes_of(rows: Sequence[Json]) -> list[str]:
     """What a reader needs beside the figures: their meaning, the systems, and the bad runs."""
     notes = ["Figures are the median (lowest-highest) of the valid runs. CPU: of all servers, "
              "for one record. CPUs: how many they kept busy."]
     if any(row["latency_trusted"] is False for row in rows):
         notes.append("*: in at least one run, the latencies are not trusted; the page says why.")
-    notes += notes_on_moves(rows)
+    notes += notes_on_frames(rows) + notes_on_moves(rows)
     for row in {row["system"]: row for row in rows if row["nodes"] is not None}.values():
         name = " ".join(filter(None, [row["system"], row["version"]]))
         nodes = f"{row['nodes']} node{'' if row['nodes'] == 1 else 's'}"

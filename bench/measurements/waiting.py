@@ -15,7 +15,6 @@ from typing import Any, NamedTuple
 from .built import MANY_CLIENTS
 from .cluster import Cluster
 from .flushing_disk import flushing_disk, why_unavailable
-from .keys import with_keys
 from .processes import call, call_json
 from .setup import Setup, alternate
 from .table import Figure, Goal, Table, gain
@@ -36,13 +35,8 @@ class Plan:
     clients: Sequence[int] = (1, 4, 16, 64)  # Of each group.
     nodes: int = 3
     groups: int = 1
-    has_keys: bool = False
     rounds: int = 9
     length_s: float = 0.4
-
-    @property
-    def before(self) -> list[str]:
-        return with_keys("authenticated" if self.has_keys else "plain")
 
 
 class Result(NamedTuple):
@@ -69,7 +63,7 @@ def formatted(setup: Setup, plan: Plan, build: pathlib.Path,
 def run_load(setup: Setup, plan: Plan, cluster: Cluster, clients: int) -> Result:
     """The sum of the groups' rates, and the latencies of the slowest group."""
     def load(group: int) -> Any:
-        return call_json(*plan.before, setup.build / MANY_CLIENTS, "--group", group, cluster.config,
+        return call_json(setup.build / MANY_CLIENTS, "--group", group, cluster.config,
                          round(setup.seconds(plan.length_s) * 1000), "wait", clients)
     with concurrent.futures.ThreadPoolExecutor(plan.groups) as pool:
         groups = list(pool.map(load, range(plan.groups)))
@@ -80,7 +74,7 @@ def run_load(setup: Setup, plan: Plan, cluster: Cluster, clients: int) -> Result
 def run_rounds(setup: Setup, plan: Plan, flush_ms: float | None) -> list[list[dict[int, Result]]]:
     """For this build, and then for the other one: each round's results by the number of clients."""
     def turn(number: int) -> dict[int, Result]:
-        with clusters[number].serving(before=plan.before):
+        with clusters[number].serving():
             return {count: run_load(setup, plan, clusters[number], count) for count in plan.clients}
     with contextlib.ExitStack() as stack:
         clusters = [stack.enter_context(formatted(setup, plan, build, flush_ms))

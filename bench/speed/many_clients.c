@@ -1,7 +1,7 @@
 /* many_clients.c: the load of bench/bypass in which each client has one record in flight.
  *
- *     many-clients [--group G] [--probe COMMAND] CLUSTER.INI MILLISECONDS poll|yield|wait
- *                  CLIENTS...
+ *     many-clients [--group G] [--probe COMMAND] [--kill PIDS] CLUSTER.INI MILLISECONDS
+ *                  poll|yield|wait CLIENTS...
  *
  * One thread polls clients of thole.h in turn. With `yield` it shares its CPU with a node. With
  * `wait` it sleeps in an event loop instead. The numbers of clients ascend, and the program prints
@@ -9,7 +9,12 @@
  *
  * A shell runs COMMAND before each warm-up and after each load, while no record is in flight. It
  * can read the nodes' counters. `probed_records` is the number of records between those two runs.
+ *
+ * With --kill it times a crowd instead, whose clients take memory only when they need it. They open
+ * (`open_ns`), and all commit a first record at once (`connect_ns`). After the load it kills the
+ * leader, and all commit another one (`return_ns`). PIDS are those of node 1, 2, ..., with commas.
  */
+#define _DEFAULT_SOURCE /* kill() */
 #include "bench/speed/read_back.h"
 #include "engine/base/clock.h"
 #include "engine/base/histogram.h"
@@ -19,6 +24,7 @@
 
 #include <inttypes.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,8 +43,8 @@
 
 #define EVENTS_MAX 64
 
-static const char usage[] = "usage: many-clients [--group G] [--probe COMMAND] CLUSTER.INI "
-                            "MILLISECONDS poll|yield|wait CLIENTS...";
+static const char usage[] = "usage: many-clients [--group G] [--probe COMMAND] [--kill PIDS] "
+                            "CLUSTER.INI MILLISECONDS poll|yield|wait CLIENTS...";
 
 struct writer {
     struct thole *client;
@@ -51,6 +57,7 @@ struct load {
     uint32_t writer_count;
     uint32_t group;
     const char *probe; /* NULL: none. */
+    const char *pids;  /* NULL: no node is killed. */
     uint32_t polls_per_yield;
     int epoll;       /* -1: the thread polls. */
     uint64_t end_ns; /* From then on no record is sent. */
@@ -76,7 +83,7 @@ static void add_writer(struct load *load, const char *path)
                                             .memory_bytes = MEMORY_BYTES,
                                             .records_max = RECORDS_MAX,
                                             .group = load->group,
-                                            .touch_memory = 1};
+                                            .touch_memory = load->pids == nullptr};
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
     require(client != NULL, error.text);
@@ -229,6 +236,37 @@ static void measure(struct load *load, uint64_t length_ns)
            load->sent.next - first_probed);
 }
 
+static void kill_leader(const struct load *load)
+{
+    struct thole *client = load->writers[0].client;
+    const struct thole_query query = {.size = sizeof query, .verb = THOLE_GET_STATUS};
+    struct thole_answer answer = {.size = sizeof answer};
+    require(thole_ask(client, &query, &answer) == 0, thole_error_text(client));
+    const uint8_t leader = answer.status.leader;
+    const char *text = load->pids;
+    for (uint32_t node = 1; node < leader && text != nullptr; node++) {
+        text = strchr(text + 1, ',');
+    }
+    long pid = leader != 0 && text != nullptr ? strtol(text + (*text == ','), nullptr, 10) : 0;
+    require(pid > 1 && pid <= INT32_MAX && kill((pid_t)pid, SIGKILL) == 0,
+            "cannot kill the leader");
+}
+
+static void measure_crowd(struct load *load, uint64_t begin_ns, uint64_t length_ns)
+{
+    const uint64_t open_ns = clock_now_ns() - begin_ns;
+    read_back_begin(&load->sent, RECORD_BYTES);
+    const uint64_t connect_ns = run_load(load, 0);
+    (void)run_load(load, length_ns);
+    kill_leader(load);
+    const uint64_t return_ns = run_load(load, 0);
+    const char *failure = read_back_verify(&load->sent, load->writers[0].client);
+    require(failure == nullptr, failure);
+    printf("{\"clients\": %u, \"open_ns\": %" PRIu64 ", \"connect_ns\": %" PRIu64
+           ", \"return_ns\": %" PRIu64 "}\n",
+           load->writer_count, open_ns, connect_ns, return_ns);
+}
+
 /* If the hard limit is too low as well, opening a client says so. */
 static void raise_descriptor_limit(void)
 {
@@ -245,12 +283,14 @@ int main(int argc, char **argv)
     for (; argc > 2 && strncmp(argv[1], "--", 2) == 0; argc -= 2, argv += 2) {
         if (strcmp(argv[1], "--group") == 0) {
             load.group = (uint32_t)strtoul(argv[2], NULL, 10);
+        } else if (strcmp(argv[1], "--kill") == 0) {
+            load.pids = argv[2];
         } else {
             require(strcmp(argv[1], "--probe") == 0, usage);
             load.probe = argv[2];
         }
     }
-    require(argc >= 5, usage);
+    require(argc == 5 || (argc > 5 && load.pids == nullptr), usage);
     const bool waits = strcmp(argv[3], "wait") == 0;
     load.epoll = waits ? epoll_create1(EPOLL_CLOEXEC) : -1;
     require(!waits || load.epoll >= 0, "cannot create an epoll set");
@@ -264,10 +304,16 @@ int main(int argc, char **argv)
         uint64_t count = strtoull(argv[i], NULL, 10);
         require(count > load.writer_count && count <= CLIENTS_MAX,
                 "CLIENTS must ascend from 1 to 1000");
+        const uint64_t length_ns = strtoull(argv[2], NULL, 10) * NS_PER_MS;
+        const uint64_t begin_ns = clock_now_ns();
         while (load.writer_count < count) {
             add_writer(&load, argv[1]);
         }
-        measure(&load, strtoull(argv[2], NULL, 10) * NS_PER_MS);
+        if (load.pids != nullptr) {
+            measure_crowd(&load, begin_ns, length_ns);
+        } else {
+            measure(&load, length_ns);
+        }
     }
     for (uint32_t i = 0; i < load.writer_count; i++) {
         thole_close(load.writers[i].client);

@@ -94,15 +94,14 @@ class Commands(Case):
     def test_the_other_build_runs_its_own_nodes_with_keys_and_groups(self) -> None:
         self.need_disks()
         other = Path(harness.scratch_folder(self.addCleanup), "thole")
-        other.write_text(f'#!/bin/sh\necho "$1 $THOLE_KEYS" >>"$0.calls"\n'
+        other.write_text(f'#!/bin/sh\necho "$1 $(grep -cs "^keys.*keys$" "$3")" >>"$0.calls"\n'
                          f'exec "{harness.THOLE}" "$@"\n', "ascii")
         other.chmod(0o755)
         text = self.output_of(SCRIPT, *SHORT, "--against", other.parent, "--disks", "0.2",
                               "--clients", "2", "--nodes", "2", "--groups", "2", "--keys")
         self.assertRegex(text, r"0.2 ms +2( +[\d.,]+){7}\n")
         calls = other.with_suffix(".calls").read_text("ascii").splitlines()
-        self.assertEqual([call.endswith(".keys") for call in calls if call.startswith("start")],
-                         [True] * 2)
+        self.assertEqual([call for call in calls if call.startswith("start")], ["start 1"] * 2)
 
     def test_wrong_arguments_are_refused_before_any_run(self) -> None:
         for words in [("--disks", "0"), ("--disks", "slow"), ("--clients", "0"), ("--groups", "0"),

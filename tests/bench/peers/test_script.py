@@ -1,5 +1,6 @@
 """bench/peers with thole and small programs, and what needs no real etcd or Redis."""
 import glob
+import dataclasses
 import importlib
 import json
 import os
@@ -44,6 +45,14 @@ class Table(harness.Case):
         text = peers_table.as_text("title", rows)
         self.assertRegex(text, r" NO +2 of 2\n")
         self.assertIn("NOT DURABLE: a|b: no flush", text)
+
+    def test_table_and_chart_say_that_only_thole_encrypts(self):
+        other = run_with(1000)
+        own = dataclasses.replace(other, system="thole", result={
+            **other.result, "config": {"nodes": 3, "frames": "encrypted"}})
+        for form in peers_table.as_text, peers_chart.as_svg:
+            self.assertRegex(form("title", peers_table.rows_of([own, other])),
+                             "thole are encrypted. Other systems and the floor neither encrypt")
 
 
 class Chart(harness.Case):
