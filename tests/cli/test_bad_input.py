@@ -8,7 +8,7 @@ import shutil
 import struct
 
 import harness
-from harness import PATIENCE_S, has_records, thole
+from harness import PATIENCE_S, has_records, keys, thole
 from harness.commands import LATE, QUICK, SMALL, CommandCase
 
 SYS_PWRITE64 = 18
@@ -204,6 +204,7 @@ class Format(CommandCase):
     def test_space_that_runs_out_while_formatting_is_3_and_leaves_nothing(self):
         # What another process, or a quota, takes between the look at the free space and the write.
         path = self.configuration(size="8MiB")
+        keys.write(self.path("cluster.keys"), keys.ALL)
         no_fallocate = {SYS_FALLOCATE: errno.EOPNOTSUPP}
         for answers, words in [
                 ({SYS_FALLOCATE: errno.ENOSPC}, ["space ran out", "free some"]),
@@ -217,7 +218,7 @@ class Format(CommandCase):
                 self.skipTest("seccomp filters are not allowed here")
             self.assert_exit(process, 3)
             self.assert_says(process, "thole: ", *words)
-            self.assertEqual(os.listdir(self.folder), ["cluster.ini"])
+            self.assertCountEqual(os.listdir(self.folder), ["cluster.ini", "cluster.keys"])
 
     def test_a_log_too_small_for_its_segments_is_refused_with_the_least_size(self):
         process = thole("demo", *QUICK, "--log-size", "512KiB", cwd=self.folder)

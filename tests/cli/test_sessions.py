@@ -175,7 +175,7 @@ class Commands(CommandCase):
         path = self.path("cluster.ini")
         nodes = [Node(cluster, number) for number in (1, 2)]
         with open(path, "w", encoding="ascii") as out:
-            out.write(f"[cluster]\nid = {CLUSTER:x}\n")
+            out.write(f"[cluster]\nid = {CLUSTER:x}\nkeys = none\n")  # The mocks have no keys.
             for node in nodes:
                 out.write(f"[node {node.number}]\naddress = 127.0.0.1:{node.port}\n"
                           f"data = n{node.number}\n")

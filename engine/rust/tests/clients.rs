@@ -56,7 +56,8 @@ fn a_node_on_ipv6_serves() -> thole::Result<()> {
     };
     let mut node = Node::at(address.to_string());
     node.start();
-    let client = Client::open(Settings::addresses(1, &node.address))?;
+    let key = std::fs::read_to_string(node.folder.join("cluster.keys")).unwrap();
+    let client = Client::open(Settings::addresses(1, &node.address).key(&key))?;
     assert_eq!(client.append(b"a")?, 0);
     assert_eq!(node.records(), [b"a"]);
     Ok(())

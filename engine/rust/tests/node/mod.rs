@@ -7,7 +7,7 @@ use thole::{Client, Settings};
 
 pub struct Node {
     pub address: String,
-    config: PathBuf,
+    pub folder: PathBuf,
     process: Option<Child>,
 }
 
@@ -21,13 +21,20 @@ impl Node {
     }
 
     pub fn at(address: String) -> Self {
-        let config = env::temp_dir().join(format!("thole-{address}.ini"));
+        let folder = env::temp_dir().join(format!("thole-{address}"));
         let storage = "[storage]\ndurability = memory\nsize = 128MiB\nsegment = 1MiB\n";
         let node = format!("[node 1]\naddress = {address}\ndata = unused\n");
-        fs::write(&config, format!("[cluster]\nid = 1\n{node}{storage}")).unwrap();
+        let config = format!("[cluster]\nid = 1\n{node}{storage}");
+        fs::create_dir(&folder).unwrap();
+        fs::write(folder.join("cluster.ini"), config).unwrap();
+        let made = Command::new(env::var("THOLE").expect("THOLE"))
+            .args(["key", "new", "nodes", "node", "--output", "cluster.keys"])
+            .current_dir(&folder)
+            .output();
+        assert!(made.unwrap().status.success());
         Self {
             address,
-            config,
+            folder,
             process: None,
         }
     }
@@ -41,8 +48,8 @@ impl Node {
     pub fn start(&mut self) {
         let process = Command::new("setpriv")
             .args(["--pdeathsig", "KILL", &env::var("THOLE").expect("THOLE")])
-            .args(["start", "--node", "1", "--idle", "block", "-c"])
-            .arg(&self.config)
+            .args(["start", "--node", "1", "--idle", "block"])
+            .current_dir(&self.folder)
             .stderr(Stdio::null())
             .spawn();
         self.process = Some(process.unwrap());
@@ -67,7 +74,7 @@ impl Node {
     }
 
     pub fn settings(&self) -> Settings {
-        Settings::file(&self.config).timeout(Duration::from_secs(120))
+        Settings::file(self.folder.join("cluster.ini")).timeout(Duration::from_secs(120))
     }
 
     pub fn client(&self) -> Client {
@@ -93,6 +100,6 @@ impl Drop for Node {
         if let Some(process) = &mut self.process {
             let _ = process.kill().and_then(|()| process.wait());
         }
-        let _ = fs::remove_file(&self.config);
+        let _ = fs::remove_dir_all(&self.folder);
     }
 }
