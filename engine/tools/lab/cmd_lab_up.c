@@ -7,6 +7,7 @@
 #include "engine/tools/lab/host.h"
 #include "engine/tools/lab/lab.h"
 #include "engine/tools/lab/lab_arguments.h"
+#include "engine/tools/lab/lab_keys.h"
 #include "engine/tools/lab/nodes.h"
 #include "engine/tools/lab/switch.h"
 
@@ -260,7 +261,10 @@ static int make_network(struct lab *lab, const struct up_arguments *arguments, s
 
 static int make_nodes(struct lab *lab, const struct config *config, struct fault *fault)
 {
-    int result = nodes_format(lab, config, fault);
+    int result = lab_keys_draw(lab, config, fault);
+    if (result == 0) {
+        result = nodes_format(lab, config, fault);
+    }
     for (uint32_t i = 1; i <= lab->node_count && result == 0; i++) {
         result = nodes_start(lab, i, fault);
     }
@@ -402,7 +406,7 @@ static int up_run(void *context)
 
 static const struct option_row down_options[] = {
     OPTION_TABLE(lab_options),
-    {"remove", NULL, "Delete its configuration and data too",
+    {"remove", NULL, "Delete its configuration, key and data too",
      OPTION_SWITCH(struct up_arguments, remove)},
     {0},
 };
@@ -440,6 +444,7 @@ const struct command command_lab_up = {
         "Returns when the cluster is healthy. An ordinary user's lab is in a user namespace; "
         "af_xdp needs root. All files are in DIR, and the network is invisible outside the lab. "
         "One process, the keeper, holds the lab: when it ends, the nodes and the network end too. "
+        "The cluster encrypts with a new key in DIR, unless $THOLE_KEYS names a file or is `none`. "
         "If DIR holds the cluster of an earlier lab, that cluster starts again with its data."
         "\vExample:\n  thole lab up --net af_packet",
     .options = up_options,
@@ -452,7 +457,8 @@ const struct command command_lab_down = {
     .name = "lab down",
     .summary = "Remove a lab",
     .help = "Remove a lab: stop its nodes cleanly, then all other processes on its hosts, then "
-            "remove its network. The nodes' logs and cluster.ini stay in DIR for the next `thole "
+            "remove its network. The nodes' logs, cluster.ini and the key stay in DIR for the next "
+            "`thole "
             "lab up`. After a crash of the lab this removes its remains."
             "\vExample:\n  thole lab down --remove",
     .options = down_options,

@@ -4,6 +4,7 @@
 #include "engine/config/group.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/lab/lab.h"
+#include "engine/tools/lab/lab_keys.h"
 #include "engine/tools/lab/nodes.h"
 
 #include <errno.h>
@@ -144,6 +145,9 @@ int lab_remove_files(const struct lab *lab, struct fault *fault)
             lab_path(lab, LAB_OUTPUT, i, path);
             result = delete_path(path, false);
         }
+    }
+    if (result == 0 && lab_keys_are_drawn(lab, path)) {
+        result = delete_path(path, false);
     }
     if (result == 0) {
         lab_path(lab, LAB_CONFIG, 0, path);

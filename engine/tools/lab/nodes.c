@@ -3,13 +3,13 @@
 #include "engine/tools/lab/nodes.h"
 
 #include "engine/base/clock.h"
-#include "engine/keys/key_file.h"
 #include "engine/os/child.h"
 #include "engine/os/file.h"
 #include "engine/tools/cluster/cluster.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/lab/host.h"
+#include "engine/tools/lab/lab_keys.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -27,29 +27,12 @@
 #define POLL_INTERVAL_NS 10000000
 #define TAIL_BYTES       4096u
 
-/* The lab's file names the key file of the variable, so that later commands need no variable.
- * Returns 0 or -errno. */
-static int find_keys(char path[PATH_MAX], struct fault *fault)
-{
-    const char *given = key_file_path(NULL);
-    struct key_file file;
-    if (given == NULL || key_file_open(&file, given, KEY_HOLDER_NODE, fault) != 0) {
-        return fault_errno(fault);
-    }
-    key_file_close(&file);
-    if (realpath(given, path) == NULL || setenv(KEYS_VARIABLE, path, 1) != 0) {
-        return fault_set(fault, FAULT_ENVIRONMENT, "cannot resolve %.300s: %s", given,
-                         strerror(errno));
-    }
-    return 0;
-}
-
 int nodes_write_config(const struct lab *lab,
                        const struct lab_cluster *cluster,
                        struct fault *fault)
 {
-    char keys[PATH_MAX] = "";
-    if (find_keys(keys, fault) != 0) {
+    char keys[LAB_KEYS_VALUE_BYTES];
+    if (lab_keys_choose(keys, fault) != 0) {
         return -EINVAL;
     }
     char path[PATH_MAX];
@@ -60,10 +43,7 @@ int nodes_write_config(const struct lab *lab,
         fault_set(fault, FAULT_ENVIRONMENT, "cannot create %.300s: %s", path, strerror(error));
         return -error;
     }
-    fprintf(file, "[cluster]\nid = %016" PRIx64 "\n", random_id());
-    if (keys[0] != '\0') {
-        fprintf(file, "keys = \"%s\"\n", keys);
-    }
+    fprintf(file, "[cluster]\nid = %016" PRIx64 "\nkeys = %s\n", random_id(), keys);
     if (cluster->group_count > 1) {
         fprintf(file, "groups = %u\n", cluster->group_count);
     }

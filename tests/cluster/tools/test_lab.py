@@ -11,7 +11,7 @@ import sys
 import unittest.mock
 
 import harness
-from harness import cluster, network
+from harness import cluster, keys, network
 from harness.cluster import Case
 
 LINES = [f"line {number}" for number in range(100)]
@@ -113,7 +113,7 @@ class LabCase(Case):
         self.lab("down")
         self.assert_nothing_left(traces)
         self.assertLessEqual({re.sub(r"\d", "N", name) for name in os.listdir(self.dir)},
-                             {"cluster.ini", "nN", "nN.err"})
+                             {"cluster.ini", "cluster.keys", "nN", "nN.err"})
         self.lab("down", "--remove")
         self.assertFalse(os.path.exists(self.dir))
 
@@ -266,6 +266,28 @@ class AsRoot(LabCase):
         self.assert_nothing_left(traces)
         self.assertFalse(os.path.exists(self.dir))
 
+    def test_a_lab_without_keys_gets_one_that_the_user_of_sudo_can_read(self):
+        one = [*SIZE, "--nodes", "1", "--net", "udp"]
+        config, key = (os.path.join(self.dir, "cluster." + name) for name in ("ini", "keys"))
+        self.lab("up", *one, env={**keys.environment("none"), "THOLE_LAB": self.dir})
+        self.assertEqual(self.append(["plain"]), [0])
+        self.assertFalse(os.path.exists(key))
+        self.lab("down")
+        subprocess.run(["sed", "-i", "/^keys = none$/d", config], check=True)  # As 0.9.0 wrote it.
+        self.lab("up", env={**os.environ, "THOLE_LAB": self.dir, "SUDO_UID": "65534"})
+        self.assertEqual((os.stat(key).st_uid, os.stat(key).st_mode & 0o777), (65534, 0o600))
+        self.assertEqual(self.read(), ["plain"])
+        self.assertIn('"encrypted"', self.inside("thole", "net", "stat", "--json"))
+        self.down()
+
+    def test_a_key_file_of_the_user_is_used_and_stays(self):
+        os.mkdir(self.dir)
+        key = keys.write(os.path.join(self.dir, "cluster.keys"), keys.UNENCRYPTED)
+        self.lab("up", *SIZE, "--nodes", "1", "--net", "udp")
+        self.assertIn('"authenticated"', self.inside("thole", "net", "stat", "--json"))
+        self.lab("down", "--remove")
+        self.assertEqual(os.listdir(self.dir), [os.path.basename(key)])
+
     def test_a_lab_that_is_held_ends_with_its_holder(self):
         for number in [signal.SIGTERM, signal.SIGINT, signal.SIGKILL]:
             with subprocess.Popen([harness.THOLE, "lab", "up", "--hold", *SIZE, "--dir", self.dir],
@@ -387,6 +409,8 @@ class Unprivileged(LabCase):
         words = self.inside("sh", "-ec", "id -u; thole lab kill 2; thole lab start 2; thole lab cut"
                             " 1; thole lab heal; thole lab status --json >/dev/null || true; pwd")
         self.assertEqual(words.split(), ["0", self.dir])
+        self.assertIn('"encrypted"', self.run_lab("shell", "--", "thole", "net", "stat",
+                                                  "--json").stdout)
         self.down()
 
     def test_af_xdp_is_refused_by_name(self):
