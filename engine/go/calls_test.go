@@ -209,14 +209,13 @@ func TestALockHasOneHolder(t *testing.T) {
 }
 
 func TestKeysAndGroups(t *testing.T) {
-	c := start(t, "keys=yes", "groups=2")
+	c := start(t, "groups=2")
 	group := uint32(0)
 	for i := 0; group == 0; i++ {
 		group = thole.GroupOfKey([]byte(fmt.Sprint(i)), 2)
 	}
-	plain, writer := c.do("plain_path"), c.do("key writer")
-	reader := c.do("key reader")
-	log := c.open(thole.Settings{Config: plain, Key: reader, Group: group, GroupCount: 2})
+	reader, writer := c.do("key reader"), c.do("key writer")
+	log := c.open(thole.Settings{Key: reader, Group: group, GroupCount: 2})
 	c.equal(must(log.GroupCount(c.ctx)), 2)
 	c.is(errorOf(log.Append(c.ctx, nil)), thole.ErrRefused, thole.ErrDenied, thole.ErrStopped)
 	c.is(log.SetKey(c.ctx, "nonsense"), thole.ErrInvalid)

@@ -71,7 +71,7 @@ func (c *cluster) open(settings thole.Settings) *thole.Client {
 
 func (c *cluster) byAddress(address string) thole.Settings {
 	id := must(strconv.ParseUint(c.do("id"), 16, 64))
-	return thole.Settings{Cluster: id, Addresses: []string{address}}
+	return thole.Settings{Cluster: id, Addresses: []string{address}, Key: c.do("key writer")}
 }
 
 // connected returns a client that has appended the record "first".

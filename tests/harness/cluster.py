@@ -19,7 +19,7 @@ from harness.ports import GROUP_STEP
 
 CLUSTER_ID = "9f3c0a4e5b6d7788"
 PORT = 7001  # Of every node that has a namespace of its own.
-KEYS = ()  # The lines of the key file, unless a test names others.
+KEYS = key_files.ALL  # The lines of the key file, unless a test names others.
 
 # The [raft] keys of a cluster. With STEADY a busy host does not change the leader. HASTY has the
 # program's defaults: for cases that tolerate an election at any time, or that need many.

@@ -1,10 +1,9 @@
 """Clusters on IPv6: on loopback, or on hosts that have no IPv4 and a router between them."""
-import os
 import socket
 import unittest
 
 import harness
-from harness import changing, keys, network
+from harness import changing, network
 from harness.cluster import PORT
 
 ROUTER = "router"
@@ -63,11 +62,6 @@ class Cluster(changing.Cluster):
             address, place = f"[::1]:{harness.free_ports(1, len(self.groups))[0]}", harness.HERE
         self.places[address] = place
         return address
-
-    def use_keys(self):
-        keys.write(os.path.join(self.folder, "cluster.keys"), keys.ALL)
-        self.keys_setting = "keys = cluster.keys\n"
-        self.write_all()
 
 
 class Case(changing.Case):

@@ -2,13 +2,16 @@
 import asyncio
 
 import harness
-from .cluster import HASTY, Light
+from .cluster import HASTY, KEYS, Light
 from .library import thole
 
 
 class OneNode(Light):
+    key_lines = KEYS
+
     def setUp(self):
-        self.made = self.cluster(1, durability="memory", size="32MiB", raft=HASTY)
+        self.made = self.cluster(1, durability="memory", size="32MiB", raft=HASTY,
+                                 keys=self.key_lines)
         self.made.start()
         self.made.wait_healthy()
 

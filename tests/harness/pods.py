@@ -1,4 +1,4 @@
-"""Nodes like the pods of a StatefulSet: one command line for all, keys, and names for addresses.
+"""Nodes like the pods of a StatefulSet: one command line for all, and names for addresses.
 
 Each pod has its own host name, and gets a new address of loopback at every start. All share an
 /etc/hosts of the test's own, and ask no name server.
@@ -7,7 +7,7 @@ import os
 import shutil
 
 import harness
-from harness import Place, cluster, keys
+from harness import Place, cluster
 
 START = ["start", "--node", "auto", "--format", "--join", "--io", "auto", "--idle", "block"]
 
@@ -20,7 +20,6 @@ class Case(cluster.Light):
 
     def pods(self, count=3, groups=2, **more):
         self.made = made = self.cluster(count, groups=groups, **more)
-        keys.configure(made, keys.ALL)
         self.start_count = 0
         self.publish()
         with open(os.path.join(made.folder, "nsswitch.conf"), "w", encoding="ascii") as out:

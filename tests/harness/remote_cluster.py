@@ -1,6 +1,6 @@
 """A cluster that a test in Go or Java controls: `python3 -m harness.remote_cluster [KEY=VALUE...]`.
 
-The keys are `count`, `groups`, `host` and `keys`. It prints the path of the configuration when the
+The keys are `count`, `groups` and `host`. It prints the path of the configuration when the
 cluster is healthy. Each line of its input then names a method of `Remote`, and gets a line in
 reply. The cluster ends with the input.
 """
@@ -30,10 +30,6 @@ class Remote:
 
     def key(self, role):
         return keys.LINES[role]
-
-    def plain_path(self):
-        """A configuration that names no key file."""
-        return self.made.plain_path
 
     def start(self):
         self.made.start()
@@ -80,8 +76,6 @@ def main():
         Path(made.path).write_text(Path(made.path).read_text().replace("127.0.0.1", host))
         for node in made.nodes:
             node.address = node.address.replace("127.0.0.1", host)
-        if "keys" in given:
-            keys.configure(made, keys.ALL)
         remote = Remote(made)
         made.format()
         remote.start()

@@ -247,13 +247,12 @@ final class Calls extends Cases {
     }
 
     public void keysAndGroups() throws Exception {
-        start("keys=yes", "groups=2");
+        start("groups=2");
         int group = 0;
         for (int i = 0; group == 0; i++) {
             group = Client.groupOfKey(bytes(i), 2);
         }
-        Settings plain = Settings.file(Path.of(tell("plain_path")));
-        Client log = open(plain.key(tell("key reader")).group(group).groupCount(2));
+        Client log = open(settings.key(tell("key reader")).group(group).groupCount(2));
         equal(log.groupCount(LONG), 2);
         refused(Reason.DENIED, () -> log.append(EMPTY, LONG));
         fails(Reason.INVALID, () -> log.setKey("nonsense"));

@@ -96,7 +96,8 @@ abstract class Cases {
     }
 
     Settings byAddress(String address) throws IOException {
-        return Settings.addresses(Long.parseUnsignedLong(tell("id"), 16), address);
+        return Settings.addresses(Long.parseUnsignedLong(tell("id"), 16), address)
+            .key(tell("key writer"));
     }
 
     /** Returns a client that has appended the record "first". */

@@ -93,7 +93,7 @@ class Causes(Records):
         """Each line has a condition, and so takes a round trip of its own."""
         path, _ = await asyncio.get_running_loop().create_datagram_endpoint(
             lambda: LongPath(self.node.address), ("127.0.0.1", 0))
-        far = Path(self.path("far.ini"))
+        far = Path(self.made.folder, "far.ini")
         far.write_text(Path(self.made.path).read_text().replace(
             self.node.address, "%s:%d" % path.get_extra_info("sockname")))
         done = await asyncio.to_thread(run, "append", "-c", far, "--timeout", "5s", "--expect", "0",

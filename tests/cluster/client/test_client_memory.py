@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 import harness
-from harness import cluster, keys
+from harness import cluster
 from harness.library import thole
 
 MIB = 1 << 20
@@ -27,24 +27,21 @@ def bytes_without_huge_pages() -> int:
 
 
 class Memory(cluster.Light):
-    def serve(self, has_keys: bool = False) -> str:
+    def serve(self) -> str:
         """Start a node, and let a first client load all that the clients of a process share."""
         made = self.cluster(1, "memory", size="32MiB", storage="retention = 8MiB\n")
-        if has_keys:
-            keys.configure(made, keys.ALL)
         made.start()
         with thole.Client(made.path) as client:
             client.append(RECORD)
             next(client.read())
         return str(made.path)
 
-    def test_lone_records_take_at_most_2_mib_also_with_keys(self) -> None:
-        for has_keys in False, True:
-            path, before = self.serve(has_keys), resident_bytes()
-            with thole.Client(path) as client:
-                for _ in range(LAP):
-                    client.append(RECORD)
-                self.assertLessEqual(resident_bytes() - before, 2 * MIB)
+    def test_lone_records_take_at_most_2_mib(self) -> None:
+        path, before = self.serve(), resident_bytes()
+        with thole.Client(path) as client:
+            for _ in range(LAP):
+                client.append(RECORD)
+            self.assertLessEqual(resident_bytes() - before, 2 * MIB)
 
     def test_no_setting_of_the_kernel_gives_it_huge_pages(self) -> None:
         if not Path("/sys/kernel/mm/transparent_hugepage").exists():

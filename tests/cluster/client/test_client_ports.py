@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import harness
-from harness import cluster, keys, library, network, thole
+from harness import cluster, library, network, thole
 
 PROGRAMS = os.path.join(harness.REPOSITORY, "tests", "cluster", "client", "port_programs.py")
 FILE_COPY = os.path.join(harness.BUILD, "tests", "cluster", "file_copy")
@@ -105,11 +105,10 @@ class Memif(Case):
     KIND, OTHER_KIND, SOCKET_TYPE = "memif", "vhost", socket.SOCK_SEQPACKET
 
     def linked(self, *flags, **more):
-        """One durable node with keys, which no kernel socket reaches."""
+        """One durable node, which no kernel socket reaches."""
         made = self.cluster(1, size="32MiB", raft=cluster.HASTY, **more)
         self.socket = os.path.relpath(os.path.join(made.folder, "link"))
         self.net = f"{self.KIND}:{self.socket}"
-        keys.configure(made, keys.ALL)
         made.format()
         made[1].flags = ["--net", self.net, *flags]
         made[1].start()
@@ -258,12 +257,11 @@ class AfPacket(Case):
     KIND = "af_packet"
 
     def on_segment(self, nodes_kind, *flags, **more):
-        """Three durable nodes with keys. The kernel of the host `app` has no address."""
+        """Three durable nodes. The kernel of the host `app` has no address."""
         network.need()
         hosts = network.Network(["n1", "n2", "n3", "home", "app"])
         self.addCleanup(hosts.close)
         made = self.cluster(net=hosts, size="64MiB", **more)
-        keys.configure(made, keys.ALL)
         made.format()
         for name in ["app"] if nodes_kind == "udp" else ["app", "n1", "n2", "n3"]:
             hosts[name].run("ip", "address", "flush", "dev", "eth0")

@@ -5,7 +5,6 @@ import errno
 import re
 
 import harness
-from harness import keys
 from harness.early import Holding
 from harness.library import thole
 from harness.one_node import on_a_loop
@@ -191,7 +190,6 @@ class Python(Three):
 class Together(Holding):
     def test_seven_nodes_with_keys_groups_and_an_age_keep_a_record_through_three_crashes(self):
         made = self.cluster(7, groups=2, size="16MiB", storage="retention_age = 1h\n")
-        keys.configure(made, keys.ALL)
         leader = self.start(made)["leader"]
         log = self.early_client(group=1)
         with self.held():

@@ -5,7 +5,6 @@ import pathlib
 import warnings
 
 import harness
-from harness import keys
 from harness.archive import backup_bytes
 from harness.cluster import HASTY
 from harness.library import thole
@@ -126,7 +125,6 @@ class Library(History):
 
     def test_seven_nodes_with_keys_groups_and_an_age_agree_on_each_group(self):
         made = self.cluster(7, groups=2, size="16MiB", storage="retention_age = 1h\n")
-        keys.configure(made, keys.ALL)
         made.format()
         made.start()
         made.wait_healthy()

@@ -2,15 +2,15 @@
 import os
 
 import harness
-from harness import keys, thole
+from harness import cluster, thole
 
 PROGRAM = os.path.join(harness.BUILD, "tests", "cluster", "forks")
 
 
-class Forks(keys.Case):
-    def failures(self, *arguments, keyed=True):
+class Forks(cluster.Light):
+    def failures(self, *arguments, **more):
         """The outcomes other than committed. The log must have exactly the committed records."""
-        made = self.keyed(count=1) if keyed else self.healthy(count=1)[0]
+        made = self.healthy(count=1, **more)[0]
         done = thole(made.path, *arguments, program=PROGRAM)
         self.assert_exit(done, 0)
         lines = [line.split() for line in done.stdout.splitlines()]
@@ -22,8 +22,9 @@ class Forks(keys.Case):
         return {text: outcome for text, outcome, _ in lines if outcome != "committed"}
 
     def test_parent_and_children_append_at_the_same_time(self):
-        for keyed in (False, True):
-            self.assertEqual(self.failures("workers", keyed=keyed), {})
+        self.assertEqual(self.failures("workers"), {})
+        # Without channels, a child has to notice the fork by other means.
+        self.assertEqual(self.failures("workers", keys=None), {})
 
     def test_a_daemon_goes_on_with_or_without_a_name(self):
         self.assertEqual(self.failures("daemon"), {})

@@ -33,7 +33,9 @@ class Toolchains(Language):
         folder = Path(described).parent
         self.env.update(PKG_CONFIG_PATH=str(folder), LD_LIBRARY_PATH=str(folder.parent))
         os.mkdir(self.path("user"))
-        shutil.copy(self.healthy(count=1)[0].path, self.path("user"))
+        made, _ = self.healthy(count=1)
+        for path in made.path, made.keys_path:
+            shutil.copy(path, self.path("user"))
         return prefix
 
 

@@ -58,7 +58,7 @@ class GroupCount(cluster.Light):
 
     def test_the_file_of_one_group_never_passes_for_that_of_all(self):
         self.start(2)
-        single = pathlib.Path(self.path("single.ini"))
+        single = pathlib.Path(self.made.folder, "single.ini")
         text = thole("config", "-c", self.files[2], "--group", "1").stdout
         for edited in text, text.replace("[cluster]\n", "[cluster]\ngroups = 2\n"):
             single.write_text(edited)

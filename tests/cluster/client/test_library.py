@@ -16,7 +16,7 @@ import time
 import unittest
 
 import harness
-from harness import BUILD, cluster
+from harness import BUILD, cluster, keys
 from harness.cluster import Light
 from harness.installation import install
 from harness.library import PYTHON_PATH, thole
@@ -276,7 +276,8 @@ class FromPython(Light):
     def test_addresses_do_without_a_file(self):
         made, found = self.healthy()
         addresses = ",".join(f"{node['id']}={node['address']}" for node in found["nodes"][::-1])
-        with thole.Client(addresses=addresses, cluster=int(cluster.CLUSTER_ID, 16)) as log:
+        with thole.Client(addresses=addresses, cluster=int(cluster.CLUSTER_ID, 16),
+                          key=keys.LINES["writer"]) as log:
             self.assertEqual(log.append(b"x"), 0)
             status = log.status()
         self.assertEqual(status.leader, found["leader"])

@@ -1,12 +1,11 @@
 """`thole append` compares repeats with the log, also after a trim, a recovery or a restore."""
 import json
-import shutil
 import socket
 import subprocess
 from pathlib import Path
 
 import harness
-from harness import keys, thole
+from harness import thole
 from harness.disks.logfile import PAYLOAD, LogFile, dump
 from harness.records import NEW_ID, Light, Stream, renamed
 
@@ -301,7 +300,6 @@ class Together(Repeats):
         settings = {"count": 7, "groups": 2, "size": "16MiB", "storage": "retention_age = 1h\n"}
         old, new = self.cluster(**settings), renamed(self.cluster(**settings))
         new.write_group_files(new.path)
-        shutil.copy(keys.configure(old, keys.ALL), keys.configure(new, []))
         old.format()
         old.start()
         old.wait_healthy()

@@ -14,6 +14,7 @@ class Network(EthernetCase):
         made.start()
         made.wait_healthy()
         remote = Path(self.path("remote.ini"))  # Its `data` shows no log and no process.
+        shutil.copy(made.keys_path, self.folder)
         remote.write_text(Path(made.path).read_text())
         for hosts, verdict in ("3", "drop"), ("12", "drop"), ("123", "reject"):
             for host in hosts:
@@ -73,7 +74,8 @@ class Owner(cluster.Light):
     def test_root_makes_logs_for_the_owner_of_the_folder_and_doctor_finds_others(self):
         harness.need_root("a second user")
         made = self.cluster(1, groups=2)
-        os.chown(made.folder, 65534, 65534)
+        for path in made.folder, made.keys_path:
+            os.chown(path, 65534, 65534)
         shutil.copy(harness.THOLE, made.folder)
         user = {"place": harness.Place(harness.NOBODY), "program": "./thole", "cwd": made.folder}
         made.format()

@@ -11,7 +11,7 @@ def names_in(text, group):
     return {name for name, value in values.items() if value == 1}
 
 
-class Findings(keys.Case):
+class Findings(cluster.Light):
     def wait_findings(self, made, *wanted):
         """Until all three agree on these. Returns the status."""
         def ask(*words):
@@ -63,9 +63,9 @@ class Findings(keys.Case):
         self.assertFalse(self.wait_findings(made, "commits_stall", "peer_path_lossy")["available"])
 
     def test_a_refused_key_file_is_a_warning(self):
-        made = self.keyed()
+        made, _ = self.healthy()
         own = keys.write(self.path("own.keys"), keys.ALL)
-        keys.write(self.keys, keys.ALL[:1], mode=0o644)
+        keys.write(made.keys_path, keys.ALL[:1], mode=0o644)
         made.wait(lambda: names_in(thole("metrics", "-c", made.path, env=keys.environment(own))
                                    .stdout, made.watched) == {"key_file_refused"}, "it warns")
 
@@ -84,7 +84,7 @@ class Findings(keys.Case):
     def test_the_server_follows_its_corrected_file(self):
         made, _ = self.healthy()
         whole = pathlib.Path(made.path).read_text()
-        own = pathlib.Path(self.path("own.ini"))
+        own = pathlib.Path(made.folder, "own.ini")
         own.write_text(whole[:whole.index("[node 3]")] + whole[whole.index("[net]"):])
         _, url = metrics.serve(self, str(own))
         for wanted in {"file_outdated"}, set():

@@ -15,7 +15,6 @@ from harness.records import Stream
 PAGE = Path(harness.REPOSITORY, "docs", "operating", "second-site.md")
 ROUND_TRIP_S = 0.07
 OTHER_SECTIONS = f"[storage]\nsize = 8MiB\nsegment = 512KiB\n[raft]\n{cluster.STEADY}"
-KEYS = "[cluster]\nkeys = cluster.keys\n"
 
 
 def blocks(heading):
@@ -81,7 +80,8 @@ class Page(harness.Case):
     def begin_first_site(self):
         voters = "".join(f"[node {number}]\naddress = 10.0.0.{number}:7001\ndata = n{number}\n"
                          for number in (1, 2, 3))
-        self.add_to("cluster.ini", f"{KEYS}id = {cluster.CLUSTER_ID}\n{OTHER_SECTIONS}{voters}")
+        self.add_to("cluster.ini",
+                    f"[cluster]\nid = {cluster.CLUSTER_ID}\n{OTHER_SECTIONS}{voters}")
         self.type("# on 10.0.0.1, 10.0.0.2, 10.0.0.3\nthole format --node $N\n"
                   "thole start --node $N &", "# on 10.0.0.1\nthole check --wait 60s")
 
@@ -117,7 +117,7 @@ class Page(harness.Case):
         self.nodes[4].terminate()
         self.assertEqual(self.nodes[4].wait(), 0)
         section, *steps = blocks("The first site is lost")
-        self.add_to("new.ini", section.replace("[cluster]\n", KEYS) + OTHER_SECTIONS)
+        self.add_to("new.ini", section + OTHER_SECTIONS)
         self.add_orders(50)
         self.assertEqual(self.type(*steps).split(), [str(offset) for offset in range(1100)])
         self.assertGreater(self.token("10.1.0.4", "-c new.ini"), token)

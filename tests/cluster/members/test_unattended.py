@@ -286,6 +286,7 @@ class Probe(cluster.Light):
         pathlib.Path(made.path).write_text(text, "ascii")
         self.assert_exit(probe("home", made.path), 0)
         pathlib.Path(self.path("copy.ini")).write_text(text, "ascii")
+        shutil.copy(made.keys_path, self.folder)
         self.assert_exit(harness.thole("format", "--node", "1", "-c", self.path("copy.ini")), 0)
         self.assert_exit(probe("home", self.path("copy.ini")), 1)
 

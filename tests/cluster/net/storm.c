@@ -14,12 +14,14 @@
  *
  * The seed determines a pool of datagrams, which is created first and then sent again and again.
  * Replies to the sender's port are counted, also for `--listen` seconds after the last datagram.
- * Prints {"sent": N, "unsent": N, "replies": N, "seconds": S}. SIGTERM ends the sending.
+ * Prints {"sent": N, "unsent": N, "replies": N, "refusals": N, "seconds": S}. The refusals are
+ * those replies by which a node asks for a key. SIGTERM ends the sending.
  */
 #define _GNU_SOURCE /* sendmmsg */
 #include "tests/support/frames.h"
 
 #include "engine/base/time/units.h"
+#include "engine/wire/seal_frames.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -249,22 +251,23 @@ static bool options_parse(int count, char **texts, struct options *options)
 
 /* ---- Sending and receiving. ---- */
 
-/* Count the datagrams that have arrived at this port. */
-static uint64_t replies_count(int fd)
-{
-    uint64_t count = 0;
-    uint8_t byte;
-    while (recv(fd, &byte, sizeof byte, MSG_DONTWAIT | MSG_TRUNC) >= 0) {
-        count++;
-    }
-    return count;
-}
-
 struct tally {
     uint64_t sent;
     uint64_t unsent;
     uint64_t replies;
+    uint64_t refusals;
 };
+
+/* Count the datagrams that have arrived at this port. */
+static void count_replies(int fd, struct tally *tally)
+{
+    struct prefix_layout prefix;
+    ssize_t bytes;
+    while ((bytes = recv(fd, &prefix, sizeof prefix, MSG_DONTWAIT | MSG_TRUNC)) >= 0) {
+        tally->replies++;
+        tally->refusals += bytes == sizeof(struct refused_layout) && prefix.kind == WIRE_REFUSED;
+    }
+}
 
 static void send_all(int fd, struct options *options, struct tally *tally)
 {
@@ -292,7 +295,7 @@ static void send_all(int fd, struct options *options, struct tally *tally)
             tally->unsent += accepted > 0 ? 0 : 1;
             at += accepted > 0 ? (uint32_t)accepted : 1;
         }
-        tally->replies += replies_count(fd);
+        count_replies(fd, tally);
     }
 }
 
@@ -326,11 +329,12 @@ int main(int count, char **texts)
     while (now_ns() < until_ns) {
         struct timespec delay = {.tv_nsec = 1000000};
         (void)nanosleep(&delay, NULL);
-        tally.replies += replies_count(fd);
+        count_replies(fd, &tally);
     }
     printf("{\"sent\": %" PRIu64 ", \"unsent\": %" PRIu64 ", \"replies\": %" PRIu64
-           ", \"seconds\": %.3f}\n",
-           tally.sent, tally.unsent, tally.replies, (double)(end_ns - begin_ns) / 1e9);
+           ", \"refusals\": %" PRIu64 ", \"seconds\": %.3f}\n",
+           tally.sent, tally.unsent, tally.replies, tally.refusals,
+           (double)(end_ns - begin_ns) / 1e9);
     (void)close(fd);
     return 0;
 }

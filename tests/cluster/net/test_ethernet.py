@@ -218,7 +218,7 @@ class Unprivileged(Case):
         harness.need_bridge()
         plain = harness.PLAIN_USER
         if plain:
-            os.chown(made.folder, 65534, 65534)
+            made.give_to_nobody()
         done = subprocess.run([*plain, "unshare", "-Urn", "sh", "-ec", USER_NAMESPACE],
                               cwd=made.folder, env={**os.environ, "THOLE": harness.THOLE},
                               text=True, timeout=120, check=False, capture_output=True)
@@ -342,7 +342,7 @@ class Manners(EthernetCase):
 
     def test_doctor_and_net_say_beforehand_what_a_start_would_refuse(self):
         made = self.rigged(["n1", "home"], kernel=["n1"], durability="memory")
-        os.chmod(made.folder, 0o755)
+        made.give_to_nobody()
         self.told(made, "af_packet:eth0", "node's address", knows_address=False)
         self.assertEqual(self.errors(made, "af_xdp:eth0"), {})
         self.ip("n1", "address", "flush", "dev", "eth0")
@@ -425,7 +425,7 @@ class Manners(EthernetCase):
 
     def test_missing_rights_are_named(self):
         made = self.rigged(["n1", "home"], durability="memory")
-        os.chmod(made.folder, 0o755)
+        made.give_to_nobody()
         self.start_refused(made, "af_packet:eth0", "CAP_NET_RAW", "unshare -Urn", prefix=NOBODY)
         self.start_refused(made, "af_xdp:eth0", "CAP_NET_RAW", prefix=NOBODY)
         self.start_refused(made, "tap:thole0", "CAP_NET_ADMIN", prefix=NOBODY)
@@ -439,7 +439,7 @@ class Manners(EthernetCase):
 
     def serve_with(self, spec, rights):
         made = self.rigged(["n1", "home"], durability="memory")
-        os.chmod(made.folder, 0o755)
+        made.give_to_nobody()
         place = made[1].place
         made[1].place = harness.Place(
             [*place.prefix, "setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups",

@@ -53,7 +53,6 @@ class Case(ipv6.Case):
 class Loopback(Case):
     def test_commands_and_the_library_serve_and_refuse_the_other_family(self):
         made = self.cluster(1)
-        made.use_keys()
         address = made[1].address
         self.assertEqual(self.run_all(made)["nodes"][0]["address"], address)
         self.passes_records(made)
@@ -76,9 +75,8 @@ class Loopback(Case):
 
 @harness.part("network")
 class Routed(Case):
-    def test_records_pass_hosts_without_ipv4_with_keys_a_kill_and_a_replaced_member(self):
+    def test_records_pass_hosts_without_ipv4_with_a_kill_and_a_replaced_member(self):
         made = self.cluster(net=self.hosts(4), groups=2)
-        made.use_keys()
         self.run_all(made)
         traffic = changing.Traffic(self, made, harness.rng(self))
         traffic.wait_progress()
@@ -115,7 +113,6 @@ class Routed(Case):
                     net.ip(name if narrow == "the hosts" else ipv6.ROUTER,
                            command.format(net.prefix(name)))
                 made = self.cluster(net=net)
-                made.use_keys()
                 made.format()
                 made.start()
                 self.passes_records(made)
@@ -144,7 +141,6 @@ class Routed(Case):
         net = self.hosts(1)
         made = self.cluster(1, net=net)
         made.node_keys = "listen = [::]\n"
-        made.use_keys()
         self.run_all(made)
         other = f"{net.prefix('n1')}::2"
         net.ip("n1", f"address add {other}/128 dev eth0", "address add 240.0.0.1/24 dev eth0")
@@ -223,7 +219,6 @@ class Routed(Case):
     def test_many_senders_displace_neither_members_nor_a_client_with_a_key(self):
         net = self.hosts(3)
         made = self.cluster(net=net)
-        made.use_keys()
         before = self.run_all(made)
         leader = made[before["leader"]]
         writer = Stream(self, "append", "-c", made.path, place=made.place)

@@ -2,13 +2,12 @@
 addresses, behind NATs, and behind published ports."""
 import copy
 import json
-import os
 import pathlib
 import shutil
 from unittest import mock
 
 import harness
-from harness import changing, keys, nat, network
+from harness import changing, cluster, nat, network, thole
 from harness.changing import WAIT
 from harness.records import run
 
@@ -16,10 +15,6 @@ LARGE = [b"%d " % number + b"x" * 5000 for number in range(20)]
 
 
 class Case(changing.Light):
-    def use_keys(self):
-        path = keys.write(self.path("cluster.keys"), [*keys.ALL, "encrypt"])
-        self.enterContext(mock.patch.dict(os.environ, THOLE_KEYS=path))
-
     def start(self, made):
         made.format()
         made.start()
@@ -67,13 +62,13 @@ class Commands(Case):
 
 
 @harness.part("network")
-class OtherSourcePort(keys.Case):
+class OtherSourcePort(cluster.Light):
     def test_a_node_whose_replies_leave_from_another_port_follows_and_leads(self):
         network.need()
         harness.need_programs("nft")
         net = network.Network(["home", "n1", "n2", "n3"])
         self.addCleanup(net.close)
-        made = self.keyed(net=net)
+        made, _ = self.healthy(net=net)
         for port in (1024, 1025):
             made[3].stop()
             nat.shell(net["n3"], f"""nft 'flush ruleset; table ip ports {{
@@ -88,7 +83,7 @@ class OtherSourcePort(keys.Case):
             }}'""")
             made[3].start()
             for words in (["check", "--wait", WAIT], ["leader", "transfer", "3"], ["append"]):
-                self.assert_exit(self.client(made, keys.ALL, *words, input="a\n"), 0)
+                self.assert_exit(thole(*words, "-c", made.path, place=made.place, input="a\n"), 0)
 
 
 @harness.part("network")
@@ -96,11 +91,11 @@ class SeveralAddresses(Case):
     """Each machine has three addresses. Its node advertises the second, and a client uses the
     third. The kernel would send from the first."""
 
-    def cluster(self):
+    def cluster(self, **more):
         network.need()
         net = network.Network(["home", "n1", "n2", "n3", "n4"])
         self.addCleanup(net.close)
-        made = super().cluster(0, net=net, groups=2)
+        made = super().cluster(0, net=net, groups=2, **more)
         made.node_keys = "listen = 0.0.0.0\n"
         made.nodes = [self.create(made, number) for number in (1, 2, 3)]
         made.write_all()
@@ -117,14 +112,13 @@ class SeveralAddresses(Case):
         return self.file_with(made, lambda node: f"10.77.0.1{node.number}2:7001")
 
     def test_peers_without_keys_hear_the_advertised_address(self):
-        made = self.serving()
+        made = self.serving(keys=None)
         for node in made.nodes:
             made.lead(node)
             self.assert_carries_records(made)
         self.assert_no_finding(made)
 
     def test_a_client_with_a_key_hears_the_address_that_it_uses(self):
-        self.use_keys()
         made = self.serving()
         self.assert_carries_records(made, self.client_file(made))
 
@@ -151,7 +145,6 @@ class SeveralAddresses(Case):
 @harness.part("network")
 class BehindNats(Case):
     def cluster(self, *arguments, **more):
-        self.use_keys()
         made = nat.Cluster(*arguments, **more)
         self.addCleanup(made.close)
         return made

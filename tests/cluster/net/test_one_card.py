@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 import harness
-from harness import keys, manual, thole
+from harness import manual, thole
 from harness.ethernet import LINES, EthernetCase
 
 KERNEL = "10.77.0.101"
@@ -81,9 +81,8 @@ class OneCard(EthernetCase):
         self.assertEqual(made.read("--linearizable"), list(map(str.encode, LINES)))
         self.assert_connected()
 
-    def test_nodes_with_keys_and_groups_share_their_kernels_addresses_in_both_modes(self):
+    def test_nodes_with_groups_share_their_kernels_addresses_in_both_modes(self):
         made = self.rigged(kernel=["n1", "n2", "n3"], groups=2)
-        keys.configure(made, keys.ALL)
         self.connect(self.net.address("n1"))
         for node, options in zip(made.nodes, ["", ",generic", ""]):
             self.net.set_queues(f"n{node.number}", 2)

@@ -1,5 +1,5 @@
 """Senders that nobody wants, over every kind of port: what no node of the configuration and no
-client of the cluster says is answered by nothing, and a storm of it (storm.c) costs no record
+client of the cluster says gets at most a refusal, and a storm of it (storm.c) costs no record
 and no memory. `bench/figures storm` measures the rate that a client keeps.
 """
 import json
@@ -10,7 +10,7 @@ import subprocess
 import time
 
 import harness
-from harness import cluster, keys, metrics, network, thole
+from harness import cluster, metrics, network, thole
 from harness.cluster import Case
 
 NAMES = ["n1", "n2", "n3", "home", "stranger"]
@@ -60,7 +60,7 @@ class Hostile(Case):
 
     def nobody_answers(self, spec):
         """Every kind of stranger's words, to every node: silence, and no harm."""
-        made = self.rigged(spec)
+        made = self.rigged(spec, keys=None)  # Otherwise no plain frame gets as far as its checks.
         done = thole("append", "-c", made.path, input="one\ntwo\n", place=made.place)
         self.assert_exit(done, 0)
         targets = [node.address for node in made.nodes]
@@ -79,22 +79,23 @@ class Hostile(Case):
         self.assertEqual(done.stdout, "one\ntwo\n")
         self.assertEqual([node.stop() for node in made.nodes], [0, 0, 0])
 
-    def wrong_checksums(self, made):
+    def refused_frames(self, made):
         done = thole("net", "stat", "-c", made.path, "--json", place=made.place)
-        return sum(node["drops"]["frames.wrong_crc"] for node in json.loads(done.stdout)["nodes"]
-                   if node["reachable"])
+        return sum(node["drops"]["seal.rx_plain_refused"]
+                   for node in json.loads(done.stdout)["nodes"] if node["reachable"])
 
     def commit_during_a_storm(self, made):
         lines = "".join(f"line {number}\n" for number in range(200))
         words = self.words(f"{UNWANTED},{CLEVER}", [node.address for node in made.nodes])
         with self.stranger.popen(*MORTAL, *words, stdout=subprocess.PIPE, text=True) as storm:
             try:
-                made.wait(lambda: self.wrong_checksums(made), "the storm has begun")
+                made.wait(lambda: self.refused_frames(made), "the storm has begun")
                 done = thole("append", "-c", made.path, "--timeout", "100s", input=lines,
                              place=made.place)
             finally:
                 storm.terminate()
-            self.assertEqual(json.loads(storm.communicate()[0])["replies"], 0)
+            found = json.loads(storm.communicate()[0])
+        self.assertEqual(found["replies"], found["refusals"])
         self.assert_exit(done, 0)
         made.wait_healthy()
         self.assertEqual(thole("read", "-c", made.path, "--linearizable", place=made.place).stdout,
@@ -128,10 +129,10 @@ class Strangers(Hostile, cluster.Light):
 
 
 @harness.part("faults")
-class Overload(Hostile, keys.Case):
+class Overload(Hostile, cluster.Light):
     def test_an_overloaded_node_is_named_also_while_it_is_silent(self):
-        made = self.keyed()
-        node = made[made.wait_healthy()["leader"] % 3 + 1]
+        made, status = self.healthy()
+        node = made[status["leader"] % 3 + 1]
         words = self.words(CLEVER, [node.address])
 
         def ask(command):

@@ -11,7 +11,7 @@ import tempfile
 from pathlib import Path
 
 import harness
-from harness import keys, library, manual, thole
+from harness import library, manual, thole
 from harness.cluster import Case
 from harness.sockets import ESTABLISHED, count_sockets
 
@@ -55,7 +55,7 @@ class Manual(SwitchCase):
         for_root, for_user = manual.recipes("operating/open-vswitch.md")[:2]
         self.assert_exit(harness.HERE.run(*self.switch.prefix, "bash", "-ec", for_root, text=True,
                                           capture_output=True), 0)
-        os.chown(made.folder, 65534, 65534)
+        made.give_to_nobody()
         script = f"trap 'kill $(jobs -p)' EXIT\n{for_user}echo x | thole append -c cluster.ini"
         self.assert_exit(made.place.run(
             *harness.NOBODY, "bash", "-ec", script, text=True, capture_output=True,
@@ -70,7 +70,6 @@ class SwitchListens(SwitchCase):
 
     def plugged(self, count, **more):
         made = self.machine(count, **more)
-        keys.configure(made, keys.ALL)
         made.format()
         for node in made.nodes:
             node.flags = ["--idle", "sleep", "--net", self.spec(f"n{node.number}")]
@@ -179,7 +178,7 @@ class NodeListens(SwitchListens):
             made.wait_healthy()
         self.assertEqual(made[1].stop(), 0)
 
-    def test_seven_nodes_with_keys_groups_and_an_age_outlive_the_switch(self):
+    def test_seven_nodes_with_groups_and_an_age_outlive_the_switch(self):
         made = self.plugged(7, groups=2, storage="retention_age = 1h\n")
         for node in made.nodes:
             node.start(waits=False)

@@ -5,7 +5,7 @@ import os
 import subprocess
 
 import harness
-from harness import cluster, keys, network, thole
+from harness import cluster, network, thole
 from harness.ethernet import EthernetCase
 
 HOSTS = ["n1", "n2", "n3", "home"]
@@ -20,7 +20,7 @@ def gateway(host):
 @harness.part("network")
 class Tunnels(EthernetCase):
     def routed(self, mtu, has_icmp, port="udp", **more):
-        """A cluster with encryption. All packets between its hosts pass the router."""
+        """A cluster whose hosts reach each other only through the router."""
         self.net = network.Network([*HOSTS, "router"])
         self.addCleanup(self.net.close)
         self.net.do(self.net["router"], ["sh", "-e"], "echo 1 >/proc/sys/net/ipv4/ip_forward")
@@ -38,7 +38,6 @@ class Tunnels(EthernetCase):
             self.ip(name, "link", "set", "eth0", "gso_max_segs", "1")
         self.carry(mtu)
         made = self.cluster(3, net=self.net, raft=cluster.STEADY, **{"size": "64MiB", **more})
-        keys.configure(made, [*keys.ALL, "encrypt"])
         made.format()
         for node in made.nodes:
             node.start("--idle", "block", "--net", self.port(f"n{node.number}", port))

@@ -10,7 +10,7 @@ import subprocess
 import time
 
 import harness
-from harness import REPOSITORY, cluster, network, thole
+from harness import REPOSITORY, cluster, keys, network, thole
 from harness.cluster import Light
 
 DISSECTOR = os.path.join(REPOSITORY, "net", "thole.lua")
@@ -84,7 +84,7 @@ class WireCase(Light):
 
 
 class Capture(WireCase):
-    def serve_and_capture(self, made, spec, *more):
+    def serve_and_capture(self, made, spec, *more, crc_status="good"):
         """Three nodes capture, take lines, answer whatever `more` asks, and stop cleanly."""
         made.format()
         begin = time.time()
@@ -98,13 +98,13 @@ class Capture(WireCase):
             self.assertEqual(node.stop(), 0)
         packets = {node.number: self.packets(self.pcap(made, node.number)) for node in made.nodes}
         for node in made.nodes:
-            self.check_packets(packets[node.number], begin, time.time())
+            self.check_packets(packets[node.number], begin, time.time(), crc_status)
             self.assertEqual(len(packets[node.number]), self.captured(node))
             self.assertEqual(statistics(self.pcap(made, node.number))[DROPPED], 0)
         self.check_traffic(packets, leader)
         return packets
 
-    def check_packets(self, packets, begin, end):
+    def check_packets(self, packets, begin, end, crc_status):
         """Every one is sound, in order, within the time of the test, and has its direction."""
         times = [float(packet["frame.time_epoch"]) for packet in packets]
         self.assertEqual(times, sorted(times))
@@ -114,7 +114,7 @@ class Capture(WireCase):
             self.assertEqual(packet["_ws.expert.message"], "", packet)
             self.assertEqual(packet["frame.len"], packet["frame.cap_len"])
             if packet["thole.kind"]:
-                self.assertEqual(packet["thole.crc.status"], "good", packet)
+                self.assertEqual(packet["thole.crc.status"], crc_status, packet)
         directions = {packet["frame.packet_flags_direction"] for packet in packets}
         self.assertEqual(directions, {"0x00000001", "0x00000002"})
 
@@ -136,8 +136,8 @@ class Capture(WireCase):
 
     @harness.part("tools")
     def test_udp(self):
-        made = self.cluster()
-        self.serve_and_capture(made, "udp")
+        made = self.cluster(keys=keys.UNENCRYPTED)
+        self.serve_and_capture(made, "udp", crc_status="")  # Sealed frames have no CRC.
         for node in made.nodes:  # Not one is missing, and none is there twice.
             self.assertEqual(self.captured(node),
                              self.counted(node, "rx_frames") + self.counted(node, "tx_frames"))
@@ -150,7 +150,7 @@ class Capture(WireCase):
         network.need()
         net = network.Network(["n1", "n2", "n3", "home"])
         self.addCleanup(net.close)
-        made = self.cluster(3, net=net)
+        made = self.cluster(3, net=net, keys=None)  # A CRC shows that a captured frame is intact.
         for name in ["n1", "n2", "n3"]:
             net[name].run("ip", "address", "flush", "dev", "eth0")
 
@@ -212,7 +212,7 @@ class Capture(WireCase):
 
     def capture_of_a_killed_node(self):
         """Its path. It has the requests and replies of six appends."""
-        made = self.cluster(1)
+        made = self.cluster(1, keys=keys.UNENCRYPTED)
         made.format()
         path = self.pcap(made, 1)
         made[1].start("--pcap", path)
@@ -275,7 +275,7 @@ class Capture(WireCase):
 
 class Stat(WireCase):
     def test_every_drop_is_told_by_its_reason(self):
-        made = self.cluster(2)
+        made = self.cluster(2, keys=None)  # Only a plain frame has a CRC that can be wrong.
         made.format()
         made.start()
         made.wait_healthy()

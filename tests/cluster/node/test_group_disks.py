@@ -6,7 +6,7 @@ import shutil
 import socket
 
 import harness
-from harness import cluster, keys, thole
+from harness import cluster, thole
 from harness.cluster import Cluster, Node
 from harness.disks import logfile
 from harness.disks.sick import SlowDisk, forbidden
@@ -33,7 +33,6 @@ def slow_disk(node: Node, group: int) -> SlowDisk:
 class Disks(cluster.Light):
     def formatted(self, count: int = 1, groups: int = 2) -> Cluster:
         made: Cluster = self.cluster(count, groups=groups)
-        keys.configure(made, keys.ALL)
         made.format()
         return made
 

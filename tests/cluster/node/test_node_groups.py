@@ -82,7 +82,7 @@ class Running(GroupsCase):
         made.stop()
         lines = made[1].said().splitlines()
         self.assertEqual([line.split()[0] for line in lines if not re.match("group [01]: ", line)],
-                         ["thole", "serving"])
+                         ["thole", "keys", "serving"])
         self.assertIn(f"group 1: serves at {made.group(1).address(made[1].address)}", lines)
 
     @harness.part("commands")

@@ -166,11 +166,12 @@ class Refused(Light):
 
 class Words(Case):
     def lines(self, made, *more):
-        """What node 1 says until it serves, besides the one line with its version."""
+        """What node 1 says until it serves, besides its version, key file and cipher."""
         made[1].start(*more)
         said = made[1].said().splitlines()
         version = thole("version").stdout.splitlines()[0]
-        said.remove(*[line for line in said if line.startswith(version)])
+        for start in version, f"keys of {made.keys_path}:", "port encrypts with":
+            said.remove(*[line for line in said if line.startswith(start)])
         self.assertEqual(made[1].stop(), 0)
         self.assertTrue(said[-1].startswith("serving node 1 "))
         return said

@@ -6,6 +6,7 @@ import socket
 import types
 
 import harness
+from harness import keys
 from harness.library import thole
 from harness.one_node import OneNode, on_a_loop
 
@@ -100,10 +101,12 @@ class Relayed(OneNode):
             lambda: Relay(self.made[1].address), ("127.0.0.1", 0))
         return relay, thole.AsyncClient(
             addresses="%s:%d" % transport.get_extra_info("sockname"), memory_bytes=4 << 20,
-            cluster=int(harness.cluster.CLUSTER_ID, 16), **options)
+            cluster=int(harness.cluster.CLUSTER_ID, 16), key=keys.LINES["admin"], **options)
 
 
 class EachWait(Relayed):
+    key_lines = keys.UNENCRYPTED  # The test looks for a record in the frames.
+
     async def attempt(self, name, number, is_down, is_warm):
         """Returns whether the call has waited so often."""
         self.other.set_position("reader", 1)

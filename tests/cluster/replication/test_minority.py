@@ -1,11 +1,9 @@
 """A minority does not hold up the others, among real processes and with all features at once: seven
 nodes, keys, two groups and a retention by age. The simulator has the times of these events."""
-import os
 import threading
-from unittest import mock
 
 import harness
-from harness import changing, keys
+from harness import changing
 from harness.library import thole as binding
 
 RECORD = b"x" * 60000
@@ -37,8 +35,6 @@ class Writer:
 class Minority(changing.Light):
     def setUp(self):
         super().setUp()
-        key_file = keys.write(self.path("cluster.keys"), keys.ALL + ["encrypt"])
-        self.enterContext(mock.patch.dict(os.environ, THOLE_KEYS=key_file))
         self.made = self.serving(7, groups=2, raft={"catchup": CATCHUP},
                                  storage={"size": "32MiB", "segment": "1MiB", "retention": "24MiB",
                                           "retention_age": "7d"})

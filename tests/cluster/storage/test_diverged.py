@@ -1,13 +1,11 @@
 """One node on an older copy of its disk gives a cluster two histories."""
 import itertools
-import os
 import pathlib
 import re
 import shutil
-from unittest import mock
 
 import harness
-from harness import cluster, keys, thole
+from harness import cluster, thole
 
 WORDS = "the leader lacks entries that"
 
@@ -35,8 +33,6 @@ class Diverged(cluster.Light):
     def forked(self, count, groups):
         """The middle node commits with the later ones, forgets that, and commits with the earlier
         ones. Returns the cluster and the later nodes, which are diverged."""
-        key_file = keys.write(self.path("cluster.keys"), keys.ALL + ["encrypt"])
-        self.enterContext(mock.patch.dict(os.environ, THOLE_KEYS=key_file))
         made = self.cluster(count, groups=groups, storage="retention_age = 7d\n")
         made.format()
         made.start()

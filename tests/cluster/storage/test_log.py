@@ -49,12 +49,13 @@ class Logs(cluster.Light):
         assert done.returncode == 0, done.stderr
 
     def copied(self, number=1):
-        """Node `number`'s data copied, its cluster's file beside it."""
+        """Node `number`'s data copied, its cluster's files beside it."""
         folder = os.path.join(self.made.folder, "copy")
         shutil.rmtree(folder, ignore_errors=True)
         self.addCleanup(shutil.rmtree, folder, True)
         os.mkdir(folder)
         shutil.copy(self.made.path, folder)
+        shutil.copy(self.made.keys_path, folder)
         shutil.copytree(self.made[number].data, os.path.join(folder, f"n{number}"))
         return os.path.join(folder, f"n{number}")
 

@@ -10,6 +10,7 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import threading
 
@@ -130,6 +131,7 @@ class ObjectStore(archive.Case):
         new = renamed(self.cluster(1, groups=1, size="32MiB"))
         pathlib.Path(self.path("new.ini")).write_text(
             pathlib.Path(new.path).read_text("ascii").replace("= n1", f"= {new[1].data}"), "ascii")
+        shutil.copy(new.keys_path, self.folder)
         self.follow("DROP TABLE")
         new.start()
         self.assertEqual(self.records(new.read("--json")), records[:bad])

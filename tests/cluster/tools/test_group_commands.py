@@ -11,6 +11,7 @@ from pathlib import Path
 
 import harness
 from harness import cluster, free_ports, library, thole
+from harness.keys import LINES
 
 
 def objects(done):
@@ -187,7 +188,7 @@ class Running(GroupCase):
                 log.append(key.encode())
             self.assertIn(key.encode(), made.read("--group-by", key))
         by_address = library.thole.Client(addresses=made[1].address, group=2,
-                                          cluster=int(cluster.CLUSTER_ID, 16))
+                                          cluster=int(cluster.CLUSTER_ID, 16), key=LINES["reader"])
         with by_address as log:
             self.assertEqual([record.data.decode() for record in log.read()],
                              [key for key in keys if library.thole.group_of_key(key, 3) == 2])

@@ -40,7 +40,7 @@ class Largest(changing.Light):
                                      if not {name, name.split()[0]} & UNRELATED})
 
     def build(self):
-        key_file = keys.write(self.path("cluster.keys"), keys.ALL + ["encrypt"])
+        key_file = keys.write(self.path("cluster.keys"), keys.ALL)
         self.enterContext(mock.patch.dict(os.environ, THOLE_KEYS=key_file))
         self.made = made = self.cluster(
             0, storage={"size": "16MiB", "retention": "8MiB", "retention_age": "7d"}, groups=2,

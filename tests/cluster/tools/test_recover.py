@@ -95,7 +95,7 @@ class Recover(Light):
         LogFile(old[1].data).flip(entries[1]["position"] + PAYLOAD)
         new = renamed(self.cluster(1))
         self.assert_exit(self.recover(new, old[1].data), 1, "from offset 1 on", "--accept-damage")
-        self.assertEqual(os.listdir(new.folder), ["cluster.ini"])
+        self.assertCountEqual(os.listdir(new.folder), ["cluster.ini", "cluster.keys"])
         done = self.recover(new, old[1].data, "--accept-damage", "--json")
         self.assert_exit(done, 0, "from offset 1 on may be lost", "is damaged")
         self.assertFalse(json.loads(done.stdout)["whole"])
@@ -122,7 +122,7 @@ class Recover(Light):
         unused = self.cluster(1)
         unused.format()
         self.assert_exit(self.recover(new, unused[1].data), 1, "has no entries")
-        self.assertEqual(os.listdir(new.folder), ["cluster.ini"])
+        self.assertCountEqual(os.listdir(new.folder), ["cluster.ini", "cluster.keys"])
         self.assertTrue(log_bytes(old[1]) == before)
 
 

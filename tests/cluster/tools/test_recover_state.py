@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 import harness
-from harness import cluster, keys, records, thole
+from harness import cluster, records, thole
 from harness.disks.logfile import PAYLOAD, LogFile, dump, snapshot_offsets
 from harness.records import renamed
 
@@ -189,7 +189,6 @@ class Kept(State):
     @harness.part("faults")
     def test_each_group_has_the_state_of_its_best_survivor(self):
         old = self.cluster(1, groups=2)
-        key_file = keys.configure(old, keys.ALL)
         old.format()
         old.start()
         for group in old.groups:
@@ -208,7 +207,6 @@ class Kept(State):
         os.remove(os.path.join(old[1].data, "log"))
         new = renamed(self.cluster(1, groups=2))
         new.write_group_files(new.path)
-        shutil.copy(key_file, keys.configure(new, []))
         self.on(new, "recover", old[1].data, copy)
         new.start()
         for group in new.groups:
