@@ -13,6 +13,7 @@ python_tests += {
   'cli_examples': ['test_examples.py', ['peers'], {'timeout': 1200}],
   'cli_flags': ['test_flags.py', ['commands', 'asan'], {'timeout': 1200}],
   'cli_hardening': ['test_hardening.py', ['ci'], {'depends': installed_targets}],
+  'cli_init': ['test_init.py', ['default', 'asan']],
   'cli_install': ['test_install.py', ['default', 'shipped'], {'depends': installed_targets}],
   'cli_key': ['test_key.py', ['default', 'asan']],
   'cli_manifests': ['test_manifests.py', ['ci']],
