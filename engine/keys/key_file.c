@@ -83,30 +83,7 @@ const char *key_file_variable_remark(void)
                : "";
 }
 
-int key_file_fault_lacking(const struct config *config, struct fault *fault)
-{
-    const char *path = key_file_path(config);
-    if (path == nullptr) {
-        return fault_set(fault, FAULT_USAGE,
-                         "a node needs keys, and a configuration from a pipe or with so long a "
-                         "path has no " CONFIG_KEYS_DEFAULT
-                         " beside it%s. Name a file from `thole key new nodes node` with "
-                         "`keys` in [cluster] or with " KEYS_VARIABLE
-                         "; or set either to `" CONFIG_KEYS_OFF
-                         "`, so that any sender can read and change the log",
-                         key_file_variable_remark());
-    }
-    fault_set(fault, FAULT_USAGE,
-              "a node needs keys, but there is no " CONFIG_KEYS_DEFAULT
-              " beside its configuration%s. To let any sender "
-              "read and change the log, set `keys = " CONFIG_KEYS_OFF
-              "` in [cluster] or " KEYS_VARIABLE "=" CONFIG_KEYS_OFF
-              ". Otherwise give all nodes the same file: copy it "
-              "from another node, or create it once with",
-              key_file_variable_remark());
-    fault_remedy(fault, "thole key new nodes node --output %s", name_path(path).text);
-    return fault_errno(fault);
-}
+/* ---- Memory and stamps. ---- */
 
 static uint64_t stamp_of(const struct stat *status)
 {
@@ -187,7 +164,8 @@ static int refuse_unreadable(const char *path, int error, struct fault *fault)
     } else if (error == ENOENT) {
         remedy = ". Copy it from where it was made, or set " KEYS_VARIABLE
                  " to another one. `thole key add NAME ROLE` makes one for an application, and "
-                 "`thole key new nodes node --output FILE` the first one of a cluster";
+                 "`thole key new nodes node --output FILE` the first one of a cluster. `keys "
+                 "= " CONFIG_KEYS_OFF "` turns keys off";
     } else if (error == EACCES) {
         remedy = ". Set " KEYS_VARIABLE " to a file with this user's own key. "
                  "If no other user needs this file, `chown` it instead";

@@ -57,9 +57,6 @@ const char *key_file_client_path(const struct config *config);
 /* Whether a node with this configuration has neither a key file nor `none`. */
 bool key_file_is_lacking(const struct config *config);
 
-/* Explain that, with both ways on. Returns -errno. */
-int key_file_fault_lacking(const struct config *config, struct fault *fault);
-
 /* A sentence that begins with ". ", if this process ignores a THOLE_KEYS that is set; or "". */
 const char *key_file_variable_remark(void);
 

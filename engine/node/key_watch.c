@@ -72,8 +72,9 @@ static void *watch_file(void *unused)
 int key_watch_start(const struct config *cluster, FILE *out, struct fault *fault)
 {
     watch.out = out;
-    watch.path = key_file_is_lacking(cluster) ? NULL : key_file_path(cluster);
+    watch.path = key_file_path(cluster);
     if (watch.path == NULL) {
+        ASSERT(key_file_choose(cluster).origin == KEY_ORIGIN_OFF);
         fprintf(out,
                 "keys are off: any sender that reaches the node can read and change the log\n");
         return 0;

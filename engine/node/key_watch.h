@@ -23,7 +23,8 @@ struct watched_port {
 };
 
 /* Read the node's key file and begin to watch it. Say on `out` which keys the node has, or that
- * they are off. Call it once, with signals blocked. Returns 0, or -errno with the fault set. */
+ * they are off. Call it once, with signals blocked, and not if key_file_is_lacking(). Returns 0, or
+ * -errno with the fault set. */
 MUST_USE int key_watch_start(const struct config *cluster, FILE *out, struct fault *fault);
 
 /* Give an open port the keys, if there are any, and a thread for its handshakes. Returns 0, or

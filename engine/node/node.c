@@ -189,7 +189,7 @@ uint64_t node_resident_bytes(const struct config *cluster,
     bool has_huge_pages =
         port_bytes > 0 && huge_pages_check(port_bytes, -1, &(struct fault){0}) == 0;
     return node_memory_bytes(cluster, self) + (has_huge_pages ? 0 : port_bytes) +
-           (key_file_client_path(cluster) != NULL ? seal_clients_memory_bytes() : 0);
+           (key_file_path(cluster) != NULL ? seal_clients_memory_bytes() : 0);
 }
 
 uint32_t node_frame_bytes_min(void)

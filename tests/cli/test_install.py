@@ -251,10 +251,13 @@ class Installed(Installation):
         prevented = service["Service"]["RestartPreventExitStatus"].split()
         self.assertEqual(service["Service"]["Restart"], "on-failure")
         config = self.configuration()
+        keyless = thole("start", "-c", config, "--node", "1")
+        thole("key", "new", "nodes", "node", "-o", pathlib.Path(config).with_name("cluster.keys"))
         unformatted = thole("start", "-c", config, "--node", "1")
         misnamed = thole("start", "-c", config, "--node", "9")
-        self.assertEqual([unformatted.returncode, misnamed.returncode], [3, 2])
-        for done in [unformatted, misnamed]:
+        failures = [keyless, unformatted, misnamed]
+        self.assertEqual([done.returncode for done in failures], [2, 3, 2])
+        for done in failures:
             self.assertIn(str(done.returncode), prevented)
         self.assertNotIn("5", prevented)
 

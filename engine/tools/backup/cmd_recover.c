@@ -7,6 +7,7 @@
 #include "engine/tools/backup/restore_groups.h"
 #include "engine/tools/backup/state_report.h"
 #include "engine/tools/backup/survivors.h"
+#include "engine/tools/cluster/first_keys.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
@@ -234,7 +235,7 @@ const struct command command_recover = {
         "It does not change DATA. The new configuration needs another `id` and empty data folders. "
         "If the nodes have machines of their own, give --node: the command prints what to run "
         "on the others. Name all survivors: each group is taken from the one whose log is the most "
-        "up to date. With --group, DATA may be the folder of that group."
+        "up to date. With --group, DATA may be the folder of that group.\n\n" FIRST_KEYS_HELP
         "\vExit codes: 0 recovered; 1 the log is damaged or has no entries; 2 the configuration "
         "has the old `id`, or it or --output names DATA; 3 DATA is not a log or is open in a "
         "running node, the backup cannot be written, or a data folder is not empty or too "

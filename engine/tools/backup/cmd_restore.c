@@ -1,6 +1,7 @@
 /* cmd_restore.c: `thole restore`: create the logs of a new cluster from a backup. */
 #include "engine/tools/backup/restore_groups.h"
 #include "engine/tools/backup/state_report.h"
+#include "engine/tools/cluster/first_keys.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 
@@ -62,7 +63,7 @@ const struct command command_restore = {
         "several groups it reads group G from BACKUP.G, and requires all files of one run. To "
         "restore "
         "from an archive, or to begin or end at an offset or a time, first cut out a backup with "
-        "`thole archive read --output`."
+        "`thole archive read --output`.\n\n" FIRST_KEYS_HELP
         "\vExit codes: 0 restored; 1 the backup is damaged; 2 the configuration has the `id` of "
         "the cluster in the backup, --restore-id belongs to another backup or configuration, or "
         "the files are of different runs or more groups; 3 a file is missing, or a data folder is "

@@ -5,6 +5,7 @@
 #include "engine/keys/key_file.h"
 #include "engine/os/file.h"
 #include "engine/raft/quorum.h"
+#include "engine/tools/cluster/first_keys.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/json_output.h"
@@ -262,14 +263,15 @@ static int create_logs(struct restore *restore,
                        struct fault *fault)
 {
     const struct config *config = restore->config;
-    uint32_t of_key_file = key_file_initial_protection(config);
-    restore->protection =
-        (of_key_file | arguments->protection | restore->source.protection) & PROTECTION_KEYS;
     raft_set restored = 0;
     char text[RESTORE_ID_BYTES];
     if (check_nodes(restore, arguments, &restored, fault) != 0) {
         return fault_errno(fault);
     }
+    first_keys_create(groups_file());
+    uint32_t of_key_file = key_file_initial_protection(config);
+    restore->protection =
+        (of_key_file | arguments->protection | restore->source.protection) & PROTECTION_KEYS;
     restore_warn(restore);
     fprintf(stderr,
             "restore id %s: needed with --restore-id on other machines, and to continue after an "
@@ -294,6 +296,9 @@ static int create_logs(struct restore *restore,
                 name_shown(node->data).text);
         json_array_append_new(list, json_pack("{s:i, s:b, s:o}", "node", (int)node->id, "already",
                                               (int)already, "data", output_path(node->data)));
+    }
+    if (!groups_is_one_of_many() || groups_current() + 1 == groups_covered()) {
+        first_keys_advise(config);
     }
     return 0;
 }

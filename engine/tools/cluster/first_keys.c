@@ -65,11 +65,49 @@ void first_keys_create(const struct config *file)
     }
 }
 
+/* Either way on would cut a node off from programs of 0.9.0 that run without keys: they ignore
+ * sealed frames, and take `none` in their configuration for a file name. */
+#define UPGRADE_ADVICE                                                                             \
+    "; while 0.9.0 still runs in this cluster, set only the variable, or follow upgrading.md"
+
+static int fault_lacking(const struct config *file, bool may_upgrade, struct fault *fault)
+{
+    const char *path = key_file_path(file);
+    if (path == nullptr) {
+        return fault_set(fault, FAULT_USAGE,
+                         "a node needs keys, and a configuration from a pipe or with so long a "
+                         "path has no " CONFIG_KEYS_DEFAULT
+                         " beside it%s. Name a file from `thole key new nodes node` with "
+                         "`keys` in [cluster] or with " KEYS_VARIABLE
+                         "; or set either to `" CONFIG_KEYS_OFF
+                         "`, so that any sender can read and change the log",
+                         key_file_variable_remark());
+    }
+    fault_set(fault, FAULT_USAGE,
+              "a node needs keys, but there is no " CONFIG_KEYS_DEFAULT
+              " beside its configuration%s. To let any sender "
+              "read and change the log, set `keys = " CONFIG_KEYS_OFF
+              "` in [cluster] or " KEYS_VARIABLE "=" CONFIG_KEYS_OFF
+              "%s. Otherwise give all nodes the same file: copy it "
+              "from another node, or create it once with",
+              key_file_variable_remark(), may_upgrade ? UPGRADE_ADVICE : "");
+    fault_remedy(fault, "thole key new nodes node --output %s", name_path(path).text);
+    return fault_errno(fault);
+}
+
+int first_keys_check(const struct config *file, struct fault *fault)
+{
+    if (!key_file_is_lacking(file)) {
+        return 0;
+    }
+    return fault_lacking(file, !is_new(file) && key_file_variable_remark()[0] == '\0', fault);
+}
+
 void first_keys_advise(const struct config *file)
 {
     struct fault fault = {0};
     if (key_file_is_lacking(file)) {
-        (void)key_file_fault_lacking(file, &fault);
+        (void)fault_lacking(file, false, &fault);
         fprintf(stderr, "before the start: %s\n", fault.text);
     }
 }

@@ -8,6 +8,10 @@
 
 #include "engine/config/config.h"
 
+#define FIRST_KEYS_HELP                                                                            \
+    "A new cluster on loopback that names no keys also gets the key file " CONFIG_KEYS_DEFAULT     \
+    " beside its configuration."
+
 /* Whether all nodes have an address of loopback, and listen only there. */
 bool first_keys_is_on_loopback(const struct config *file);
 
@@ -17,6 +21,10 @@ bool first_keys_are_due(const struct config *file);
 /* Create the file if it is due, and say so. Call this before the first log is
  * created. A failure is only reported, because no node starts then. */
 void first_keys_create(const struct config *file);
+
+/* Refuse a node that has neither a key file nor `none`, and name both ways on. Returns 0, or -errno
+ * with the fault set. */
+MUST_USE int first_keys_check(const struct config *file, struct fault *fault);
 
 /* For a command that has created logs: say what their nodes still need, if they lack keys. */
 void first_keys_advise(const struct config *file);

@@ -1,5 +1,6 @@
 /* cmd_format.c: `thole format`: create the empty logs of one node, one for each group. */
 #include "engine/base/text/name.h"
+#include "engine/tools/cluster/first_keys.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/command.h"
@@ -132,6 +133,7 @@ static int format_group(void *arguments)
         fprintf(stderr, "kept the log in %s\n", name_shown(node->data).text);
         return 0;
     }
+    first_keys_create(groups_file());
     const struct format_flags flags = {.force = may_replace(format, &config),
                                        .quick = format->quick};
     return format_node_log(&config, node, flags, &fault) != 0 ? command_fail(&fault) : 0;
@@ -162,7 +164,11 @@ static int format_run(void *arguments)
     struct groups_job job = {groups_covered(), GROUPS_UNTIL_FAILURE, false, check_group, format};
     int code = job.count > 1 ? groups_each(&job) : 0;
     job.run = format_group;
-    return code != 0 ? code : groups_each(&job);
+    code = code != 0 ? code : groups_each(&job);
+    if (code == 0) {
+        first_keys_advise(groups_file());
+    }
+    return code;
 }
 
 const struct command command_format = {
@@ -174,7 +180,7 @@ const struct command command_format = {
             "three times as long, until the log has wrapped once. With several groups it creates "
             "the logs that are missing, also while the node runs; --force replaces all. An empty "
             "log from `thole start --format` counts as missing. Run as "
-            "root, it gives the logs to the owner of their folder."
+            "root, it gives the logs to the owner of their folder.\n\n" FIRST_KEYS_HELP
             "\vExample:\n  thole format -c cluster.ini --node 1",
     .options = format_options,
     .arguments = &(struct format){0},

@@ -10,6 +10,7 @@
 #include "engine/config/host_names.h"
 #include "engine/config/schema.h"
 #include "engine/os/host.h"
+#include "engine/tools/cluster/first_keys.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/own_node.h"
@@ -332,6 +333,15 @@ choose_group(const struct start *start, uint32_t i, struct node_config *config, 
     return fault_errno(fault);
 }
 
+/* Without --format only a cluster without logs can be new. */
+static int choose_keys(const struct start *start, struct fault *fault)
+{
+    if (start->formats || start->file->durability == CONFIG_MEMORY) {
+        first_keys_create(start->file);
+    }
+    return first_keys_check(start->file, fault);
+}
+
 static int format_missing(const struct start *start, struct fault *fault)
 {
     uint64_t groups = 0;
@@ -432,8 +442,8 @@ static int start_run(void *arguments)
     if (choose_node(start, &fault) != 0 || choose_lifeline(start, &fault) != 0 ||
         choose_groups(start, &fault) != 0 || check_cpus(start, &fault) != 0 ||
         choose_port(start, &fault) != 0 || find_addresses(start, &fault) != 0 ||
-        format_missing(start, &fault) != 0 || choose_disks(start, configs, &fault) != 0 ||
-        choose_captures(start, configs, &fault) != 0 ||
+        choose_keys(start, &fault) != 0 || format_missing(start, &fault) != 0 ||
+        choose_disks(start, configs, &fault) != 0 || choose_captures(start, configs, &fault) != 0 ||
         choose_disk_delay(start, configs, &fault) != 0 ||
         check_memory(configs, start->groups.count, &fault) != 0 ||
         (start->joins && start_join_begin(&start->config, &fault) != 0) ||
@@ -453,6 +463,9 @@ const struct command command_start = {
             "stops only its group. The node ends when no group is left.\n\n"
             "Create the node's log with `thole format` first. With `durability = memory` there is "
             "no log, and a restarted node has lost everything.\n\n"
+            "A node needs keys: the file that $THOLE_KEYS or `keys` in [cluster] names, or else "
+            "cluster.keys beside the configuration. The value `none` turns keys off, so that any "
+            "sender can read and change the log.\n\n"
             "A node with a damaged log first gets the damaged entries from other nodes, and prints "
             "what it waits for."
             "\vExample:\n  thole start -c cluster.ini --node 1",
