@@ -5,6 +5,9 @@
  */
 #include "engine/seal/internal.h"
 
+/* The head of a cached cipher, the round keys of AES, and the first powers of the hash key. */
+constexpr size_t CIPHER_HOT_BYTES = 7 * LINE_BYTES;
+
 static uint32_t slot_of(const struct seal *seal, const struct channel *channel)
 {
     return (uint32_t)(channel - seal->channels);
@@ -143,14 +146,16 @@ static bool is_evictable(const struct seal *seal, const struct channel *channel)
            seal->now_ns - channel->heard_ns >= SEAL_IDLE_NS;
 }
 
-/* A free slot near the hand, or else the evictable one that has been silent for longest. */
+/* A free slot, or else the evictable one that has been silent for longest. A peer gets the first of
+ * all, and a client one near the hand. */
 static struct channel *find_slot(struct seal *seal, bool is_peer)
 {
     struct channel *slots = is_peer ? seal->channels : seal->channels + seal->peer_slots;
     uint32_t count = is_peer ? seal->peer_slots : seal->slot_count - seal->peer_slots;
-    uint32_t *hand = is_peer ? &seal->state->peer_hand : &seal->state->client_hand;
+    uint32_t peer_hand = 0;
+    uint32_t *hand = is_peer ? &peer_hand : &seal->state->client_hand;
     struct channel *victim = NULL;
-    for (uint32_t i = 0; i < SEAL_EVICTION_STEPS && i < count; i++) {
+    for (uint32_t i = 0; (is_peer || i < SEAL_EVICTION_STEPS) && i < count; i++) {
         struct channel *channel = &slots[*hand];
         *hand = (*hand + 1) % count;
         if (channel->state == CHANNEL_FREE) {
@@ -179,6 +184,7 @@ struct channel *channel_add(struct seal *seal, struct nic_address address, bool 
                                     .is_peer = is_peer,
                                     .made_ns = seal->now_ns};
         *bucket = slot_of(seal, channel) + 1;
+        seal->state->used_slots = max_u32(seal->state->used_slots, *bucket);
         channel_note_heard(seal, channel);
     }
     return channel;
@@ -231,6 +237,30 @@ channel_cipher(struct seal *seal, const struct channel *channel, enum direction 
     return &cached->cipher;
 }
 
+static void prefetch(const void *start, size_t bytes)
+{
+#pragma GCC unroll 16
+    for (size_t at = 0; at < bytes; at += LINE_BYTES) {
+        __builtin_prefetch((const uint8_t *)start + at);
+    }
+}
+
+/* Among many clients each of these lines misses the cache, one after the other. A client that gets
+ * a reply will soon send again. A node's ciphers are few and stay in the cache. */
+void channel_prefetch(const struct seal *seal, uint32_t number)
+{
+    uint32_t slot = number % CHANNEL_SLOTS_MAX;
+    if (slot >= seal->slot_count) {
+        return;
+    }
+    prefetch(&seal->channels[slot], offsetof(struct channel, hello));
+    for (uint32_t i = 0; seal->config.node == 0 && i < DIRECTION_COUNT; i++) {
+        const struct cached_cipher *cached = &seal->state->ciphers[slot % SEAL_CIPHERS][i];
+        prefetch(cached, CIPHER_HOT_BYTES);
+        __builtin_prefetch(&cached->cipher.suite);
+    }
+}
+
 /* An expired channel is unusable already. This removes its keys from memory. */
 void channels_sweep(struct seal *seal)
 {
@@ -239,9 +269,9 @@ void channels_sweep(struct seal *seal)
         return;
     }
     state->sweep_ns = seal->now_ns + SEAL_SWEEP_NS;
-    for (uint32_t i = 0; i < SEAL_SWEEP_STEPS; i++) {
+    for (uint32_t i = 0; i < SEAL_SWEEP_STEPS && i < state->used_slots; i++) {
         struct channel *channel = &seal->channels[state->sweep_slot];
-        state->sweep_slot = (state->sweep_slot + 1) % seal->slot_count;
+        state->sweep_slot = (state->sweep_slot + 1) % state->used_slots;
         if (channel->state != CHANNEL_FREE && has_expired(seal, channel)) {
             channel_end(seal, channel);
         }

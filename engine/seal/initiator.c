@@ -15,9 +15,9 @@
 
 static struct destination *destination_find(struct seal *seal, struct nic_address address)
 {
-    for (uint32_t i = 0; i < seal->config.destinations_max; i++) {
+    for (uint32_t i = 0; i < seal->state->used_destinations; i++) {
         struct destination *destination = &seal->destinations[i];
-        if (destination->used_ns != 0 && nic_address_equal(destination->address, address)) {
+        if (nic_address_equal(destination->address, address)) {
             return destination;
         }
     }
@@ -49,16 +49,25 @@ static void end_handshake(struct seal *seal, struct destination *destination)
     seal->sodium.wipe(&destination->noise, sizeof destination->noise);
 }
 
-/* A new destination replaces the one that was unused for longest. */
+/* A place that was never used, or else the destination that was unused for longest. */
+static struct destination *destination_place(struct seal *seal)
+{
+    if (seal->state->used_destinations < seal->config.destinations_max) {
+        return &seal->destinations[seal->state->used_destinations++];
+    }
+    struct destination *found = &seal->destinations[0];
+    for (uint32_t i = 1; i < seal->config.destinations_max; i++) {
+        found = seal->destinations[i].used_ns < found->used_ns ? &seal->destinations[i] : found;
+    }
+    end_handshake(seal, found);
+    return found;
+}
+
 static struct destination *destination_use(struct seal *seal, struct nic_address address)
 {
     struct destination *found = destination_find(seal, address);
     if (UNLIKELY(found == NULL)) {
-        found = &seal->destinations[0];
-        for (uint32_t i = 1; i < seal->config.destinations_max; i++) {
-            found = seal->destinations[i].used_ns < found->used_ns ? &seal->destinations[i] : found;
-        }
-        end_handshake(seal, found);
+        found = destination_place(seal);
         *found = (struct destination){.address = address};
         seal_random(seal, &found->backoff.seed, sizeof found->backoff.seed);
     }
@@ -205,7 +214,7 @@ void initiator_release(struct seal *seal, struct channel *channel)
             (!held->was_sent || destination->has_lost_frames)) {
             struct nic_send send = {
                 .to = channel->address, .head = held->data, .head_bytes = held->bytes};
-            sends[count] = seal_frame(seal, channel, &send, count);
+            sends[count] = seal_frame(seal, channel, &send, seal_tx_buffer(seal, count));
             count++;
             held->was_sent = true;
             if (seal->config.node == 0) {
@@ -222,10 +231,9 @@ void initiator_release(struct seal *seal, struct channel *channel)
 
 void initiator_repeat_elsewhere(struct seal *seal, const struct channel *channel)
 {
-    for (uint32_t i = 0; i < seal->config.destinations_max; i++) {
+    for (uint32_t i = 0; i < seal->state->used_destinations; i++) {
         struct destination *destination = &seal->destinations[i];
-        if (destination->used_ns == 0 ||
-            nic_address_equal(destination->address, channel->address)) {
+        if (nic_address_equal(destination->address, channel->address)) {
             continue;
         }
         struct channel *other = channel_choose(seal, destination->address, false);
@@ -241,7 +249,7 @@ initiator_origin(struct seal *seal, struct prefix_layout prefix, struct nic_addr
 {
     struct nic_address origin = source;
     for (const struct channel *channel = seal->channels;
-         channel < seal->channels + seal->peer_slots; channel++) {
+         channel < seal->channels + min_u32(seal->peer_slots, seal->state->used_slots); channel++) {
         bool is_named = prefix.kind == WIRE_REFUSED && channel->state == CHANNEL_PROVEN
                             ? channel->remote_number == prefix.channel
                             : channel->is_initiator && channel->number == prefix.channel;
@@ -281,6 +289,20 @@ void initiator_welcome(struct seal *seal, const struct nic_frame *frame)
     job_submit(seal);
 }
 
+/* A client sends only to the leader. Its channels with the other nodes would expire, and a whole
+ * crowd would then need handshakes during a failover. So they are renewed with that of the leader.
+ */
+static void renew_others(struct seal *seal)
+{
+    for (uint32_t i = 0; i < seal->state->used_destinations; i++) {
+        struct destination *destination = &seal->destinations[i];
+        const struct channel *channel = channel_choose(seal, destination->address, false);
+        if (channel != nullptr && seal->now_ns - channel->made_ns >= seal->config.renew_ns / 2) {
+            want_channel(seal, destination);
+        }
+    }
+}
+
 void initiator_welcome_read(struct seal *seal, const struct job *job)
 {
     struct channel *channel = job_channel(job);
@@ -301,6 +323,11 @@ void initiator_welcome_read(struct seal *seal, const struct job *job)
     channel->encrypts = job->grant.encrypts != 0;
     channel->instance = job->grant.instance;
     channel->reply_port = job->reply_port;
+    const struct channel *previous = channel_choose(seal, channel->address, false);
+    if (seal->config.node == 0 && previous != nullptr && channel_is_old(seal, previous)) {
+        seal->state->must_renew = true;
+        seal_plan_work(seal, seal->now_ns);
+    }
     channel_enter(seal, channel, CHANNEL_PROVEN);
     channel_note_heard(seal, channel);
     backoff_end(&destination->backoff);
@@ -381,7 +408,11 @@ static bool is_given_up(const struct seal *seal,
 uint64_t initiator_poll(struct seal *seal)
 {
     uint64_t due_ns = UINT64_MAX;
-    for (uint32_t i = 0; i < seal->config.destinations_max; i++) {
+    if (seal->state->must_renew) { /* Not while a job is finished, because this begins others. */
+        seal->state->must_renew = false;
+        renew_others(seal);
+    }
+    for (uint32_t i = 0; i < seal->state->used_destinations; i++) {
         struct destination *destination = &seal->destinations[i];
         if (destination->repeat_ns != 0 && destination->repeat_ns <= seal->now_ns) {
             const struct channel *channel = opening_channel(seal, destination);

@@ -17,6 +17,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
+#define LINE_BYTES        64u
 #define CHANNEL_SLOTS_MAX 65536u /* The lower half of a channel's number is its slot. */
 
 static_assert(offsetof(struct hello_layout, message) == NOISE_PROLOGUE_BYTES,
@@ -78,7 +79,7 @@ struct held_frame {
 /* A node with which this side begins handshakes. */
 struct destination {
     struct nic_address address;
-    uint64_t used_ns;       /* 0: unused. */
+    uint64_t used_ns;
     uint64_t hello_ns;      /* When the latest HELLO left. */
     uint64_t repeat_ns;     /* When the next one is due; 0: never. */
     uint64_t refused_ns;    /* When the node last refused the key; 0: it has accepted it since. */
@@ -96,14 +97,24 @@ struct rate {
     uint64_t busy_ns;
 };
 
+/* A node's queue for clients holds a crowd that connects at once, if it has as many channels. */
+constexpr uint32_t CROWD_HELLOS = 1024;
+
+struct waiting_hello {
+    struct nic_address from;
+    struct hello_layout hello;
+};
+
+/* As many HELLO frames as it has room for may exceed the rate. */
 struct hello_queue {
     struct rate rate;
     uint32_t first;
     uint32_t count;
-    struct waiting_hello {
-        struct nic_address from;
-        struct hello_layout hello;
-    } waiting[SEAL_HELLOS_WAITING];
+};
+
+struct hello_ring {
+    struct waiting_hello *waiting;
+    uint32_t count_max; /* 0 for a client. */
 };
 
 enum job_kind { JOB_WRITE_HELLO, JOB_WRITE_WELCOME, JOB_READ_WELCOME };
@@ -147,14 +158,16 @@ struct seal_state {
     uint64_t sweep_ns;
     uint32_t sweep_slot;
     uint32_t proven_count;
-    uint32_t peer_hand; /* Where the search for a slot goes on. */
-    uint32_t client_hand;
+    uint32_t client_hand; /* Where the search for a client's slot goes on. */
+    /* Those behind have never been used. A client needs few, so no search touches the others. */
+    uint32_t used_slots;
+    uint32_t used_destinations;
+    bool must_renew; /* A client has renewed one channel, and its others are next. */
     struct rate refusals;
     struct rate welcomes;
-    struct hello_queue peer_hellos;
-    struct hello_queue client_hellos;
-    struct jobs jobs;
+    struct hello_queue hellos[2]; /* By is_peer. */
     struct cached_cipher ciphers[SEAL_CIPHERS][DIRECTION_COUNT];
+    struct jobs jobs;
 };
 
 struct seal {
@@ -175,7 +188,8 @@ struct seal {
     struct channel *channels;
     uint32_t *buckets; /* slot_count chains, by the hash of the address. */
     struct destination *destinations;
-    uint8_t *rx_buffers; /* A burst of FRAME_BYTES_MAX each. */
+    struct hello_ring hello_rings[2]; /* Of state->hellos. */
+    uint8_t *rx_buffers;              /* A burst of FRAME_BYTES_MAX each. */
     uint8_t *tx_buffers;
     struct seal_keys keys;
     uint8_t key_ids[KEYS_MAX][WIRE_KEY_ID_BYTES];
@@ -203,10 +217,10 @@ static inline void seal_plan_work(struct seal *seal, uint64_t due_ns)
     }
 }
 
-/* The earliest time for more work, of which one job costs `cost_ns`. */
-static inline uint64_t rate_free_ns(const struct rate *rate, uint64_t cost_ns)
+/* The earliest time for more work. One job costs `cost_ns`, and `burst` may exceed the rate. */
+static inline uint64_t rate_free_ns(const struct rate *rate, uint64_t cost_ns, uint32_t burst)
 {
-    uint64_t burst_ns = (SEAL_RATE_BURST - 1) * cost_ns;
+    uint64_t burst_ns = (burst - 1) * cost_ns;
     return rate->busy_ns > burst_ns ? rate->busy_ns - burst_ns : 0;
 }
 
@@ -217,7 +231,7 @@ static inline void rate_spend(struct rate *rate, uint64_t cost_ns, uint64_t now_
 
 static inline bool rate_allows(struct rate *rate, uint64_t cost_ns, uint64_t now_ns)
 {
-    if (rate_free_ns(rate, cost_ns) > now_ns) {
+    if (rate_free_ns(rate, cost_ns, SEAL_RATE_BURST) > now_ns) {
         return false;
     }
     rate_spend(rate, cost_ns, now_ns);
@@ -266,6 +280,8 @@ void channel_note_heard(struct seal *seal, struct channel *channel);
 /* Returns a cipher of the channel. It is valid until the next call. */
 const struct cipher *
 channel_cipher(struct seal *seal, const struct channel *channel, enum direction direction);
+/* Begin to load what a frame with this number of a channel will need. */
+void channel_prefetch(const struct seal *seal, uint32_t number);
 void channels_sweep(struct seal *seal);
 
 /* ---- jobs.c: computes handshakes, at once or by the worker. ---- */
@@ -304,7 +320,7 @@ void initiator_release(struct seal *seal, struct channel *channel);
 /* A peer has begun and proven this channel. If a NAT hides this node's address, the peer has
  * dropped its frames until now. So repeat those that went to the peer's other addresses. */
 void initiator_repeat_elsewhere(struct seal *seal, const struct channel *channel);
-/* Repeat the HELLO frames that are due. Returns when the next one is, or UINT64_MAX. */
+/* Send the HELLO frames that are due. Returns when the next one is, or UINT64_MAX. */
 uint64_t initiator_poll(struct seal *seal);
 
 /* ---- responder.c ---- */
@@ -318,11 +334,14 @@ uint64_t responder_poll(struct seal *seal);
 
 /* ---- send.c and receive.c ---- */
 
-/* Seal a frame into buffer `number` of the burst. Returns what to pass to the port. */
-struct nic_send seal_frame(struct seal *seal,
-                           struct channel *channel,
-                           const struct nic_send *send,
-                           uint32_t number);
+static inline uint8_t *seal_tx_buffer(const struct seal *seal, uint32_t number)
+{
+    return seal->tx_buffers + (size_t)number * FRAME_BYTES_MAX;
+}
+
+/* Seal a frame into `frame`. Returns what to pass to the port. */
+struct nic_send
+seal_frame(struct seal *seal, struct channel *channel, const struct nic_send *send, uint8_t *frame);
 /* Send a frame of the layer itself. */
 void seal_send_own(struct seal *seal, struct nic_address to, const void *frame, uint32_t bytes);
 struct prefix_layout seal_prefix(const struct seal *seal, enum wire_seal_kind kind, uint32_t bytes);

@@ -81,7 +81,9 @@ static enum nic_role receive_sealed(struct seal *seal,
     if (has_other_port) {
         frame->from = channel->address;
     }
-    seal->key_used_ns[channel->key] = seal->now_ns;
+    if (seal->config.node != 0) {
+        seal->key_used_ns[channel->key] = seal->now_ns;
+    }
     seal->counters.rx_sealed++;
     return channel->role;
 }
@@ -146,6 +148,27 @@ static enum nic_role receive(struct seal *seal, struct nic_frame *frame, uint8_t
     return NIC_ROLE_NONE;
 }
 
+/* The frames of a client are mostly in one channel, and a node has few peers. */
+static void
+prefetch_channels(const struct seal *seal, const struct nic_frame *frames, uint32_t count)
+{
+    bool is_client = seal->config.node == 0;
+    for (uint32_t i = 0; i < (is_client ? 1 : count); i++) {
+        uint32_t number = 0;
+        if (frames[i].bytes >= FRAME_BYTES_MIN) {
+            memcpy(&number, frames[i].data + offsetof(struct prefix_layout, channel),
+                   sizeof number);
+        }
+        if (is_client || number % CHANNEL_SLOTS_MAX >= seal->peer_slots) {
+            channel_prefetch(seal, number);
+        }
+    }
+    if (is_client) {
+        __builtin_prefetch(seal->rx_buffers, 1);
+        __builtin_prefetch(seal->rx_buffers + LINE_BYTES, 1);
+    }
+}
+
 /* Receive one burst of the port, and append what it yields to the `count` frames. Returns their new
  * number. */
 static uint32_t
@@ -158,6 +181,7 @@ receive_burst(struct seal *seal, struct nic_frame *frames, uint32_t count, uint3
         return count;
     }
     seal->nic.was_cut_short = !seal->nic.inner->was_drained; /* All may be refused. */
+    prefetch_channels(seal, received, received_count);
     seal_begin_burst(seal);
     for (uint32_t i = 0; i < received_count; i++) {
         uint8_t *out = seal->rx_buffers + (size_t)count * FRAME_BYTES_MAX;
@@ -179,9 +203,7 @@ receive_burst(struct seal *seal, struct nic_frame *frames, uint32_t count, uint3
 static void poll_handshakes(struct seal *seal)
 {
     seal_begin_burst(seal);
-    if (jobs_finish(seal)) {
-        seal_plan_work(seal, seal->now_ns); /* The next burst goes on. */
-    } else if (seal->state->due_ns != 0 && seal->now_ns >= seal->state->due_ns) {
+    if (jobs_finish(seal) || (seal->state->due_ns != 0 && seal->now_ns >= seal->state->due_ns)) {
         uint64_t answer_ns = responder_poll(seal);
         uint64_t repeat_ns = initiator_poll(seal);
         uint64_t due_ns = min_u64(answer_ns, repeat_ns);

@@ -75,11 +75,17 @@ static bool repeat_welcome(struct seal *seal, const struct waiting_hello *waitin
     return false;
 }
 
-static bool is_waiting(const struct hello_queue *queue, const struct waiting_hello *waiting)
+static struct waiting_hello *queued(const struct seal *seal, bool is_peer, uint32_t place)
 {
-    for (uint32_t i = 0; i < queue->count; i++) {
-        const struct waiting_hello *other =
-            &queue->waiting[(queue->first + i) % SEAL_HELLOS_WAITING];
+    const struct hello_ring *ring = &seal->hello_rings[is_peer];
+    uint32_t at = seal->state->hellos[is_peer].first + place;
+    return &ring->waiting[at < ring->count_max ? at : at - ring->count_max];
+}
+
+static bool is_waiting(const struct seal *seal, bool is_peer, const struct waiting_hello *waiting)
+{
+    for (uint32_t i = 0; i < seal->state->hellos[is_peer].count; i++) {
+        const struct waiting_hello *other = queued(seal, is_peer, i);
         if (nic_address_equal(other->from, waiting->from) &&
             memcmp(&other->hello, &waiting->hello, sizeof other->hello) == 0) {
             return true;
@@ -109,13 +115,15 @@ void responder_hello(struct seal *seal, const struct nic_frame *frame)
         return;
     }
     bool is_peer = role_of(seal, hello, key) == NIC_ROLE_NODE;
-    struct hello_queue *queue = is_peer ? &seal->state->peer_hellos : &seal->state->client_hellos;
-    if (repeat_welcome(seal, &waiting) || is_waiting(queue, &waiting)) {
+    struct hello_queue *queue = &seal->state->hellos[is_peer];
+    bool is_full =
+        queue->count == seal->hello_rings[is_peer].count_max; /* A flood gets no search. */
+    if (repeat_welcome(seal, &waiting) || (!is_full && is_waiting(seal, is_peer, &waiting))) {
         seal->counters.rx_replayed++;
-    } else if (queue->count == SEAL_HELLOS_WAITING) {
+    } else if (is_full) {
         refuse_hello(seal, &waiting, WIRE_REFUSED_BUSY);
     } else {
-        queue->waiting[(queue->first + queue->count++) % SEAL_HELLOS_WAITING] = waiting;
+        *queued(seal, is_peer, queue->count++) = waiting;
         seal->state->due_ns = seal->now_ns;
     }
 }
@@ -192,27 +200,28 @@ static bool answer(struct seal *seal, const struct waiting_hello *waiting)
     return is_authentic;
 }
 
-static uint64_t queue_due_ns(const struct hello_queue *queue)
+static uint64_t queue_due_ns(const struct seal *seal, bool is_peer)
 {
-    return queue->count == 0 ? UINT64_MAX : rate_free_ns(&queue->rate, HANDSHAKE_COST_NS);
+    const struct hello_queue *queue = &seal->state->hellos[is_peer];
+    return queue->count == 0 ? UINT64_MAX
+                             : rate_free_ns(&queue->rate, HANDSHAKE_COST_NS,
+                                            seal->hello_rings[is_peer].count_max);
 }
 
 uint64_t responder_poll(struct seal *seal)
 {
-    struct hello_queue *peers = &seal->state->peer_hellos;
-    struct hello_queue *clients = &seal->state->client_hellos;
-    struct hello_queue *queue = queue_due_ns(peers) <= seal->now_ns ? peers : clients;
+    bool is_peer = queue_due_ns(seal, true) <= seal->now_ns;
+    struct hello_queue *queue = &seal->state->hellos[is_peer];
     if (jobs_count(seal) >= JOBS_BEFORE_ANSWERING) {
         return UINT64_MAX;
     }
-    if (queue_due_ns(queue) <= seal->now_ns) {
-        bool has_answered = answer(seal, &queue->waiting[queue->first]);
-        queue->first = (queue->first + 1) % SEAL_HELLOS_WAITING;
+    if (queue_due_ns(seal, is_peer) <= seal->now_ns) {
+        bool has_answered = answer(seal, queued(seal, is_peer, 0));
+        queue->first = (queue->first + 1) % seal->hello_rings[is_peer].count_max;
         queue->count--;
         rate_spend(&queue->rate, HANDSHAKE_COST_NS / (has_answered ? 1 : SEAL_CHECKS_PER_ANSWER),
                    seal->now_ns);
     }
-    uint64_t due_ns = queue_due_ns(peers);
-    due_ns = min_u64(queue_due_ns(clients), due_ns);
+    uint64_t due_ns = min_u64(queue_due_ns(seal, true), queue_due_ns(seal, false));
     return max_u64(due_ns, seal->now_ns);
 }

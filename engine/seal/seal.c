@@ -9,8 +9,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define LINE_BYTES      64u
-#define ALIGNMENT_BYTES (4u * LINE_BYTES) /* Lost between the parts of one region. */
+#define ALIGNMENT_BYTES (6u * LINE_BYTES) /* Lost between the parts of one region. */
 
 static_assert(KEY_SECRET_BYTES == CRYPTO_KEY_BYTES, "a secret is Noise's psk");
 static_assert(SEAL_RENEW_FRAMES <= UINT32_MAX / SEAL_END_FACTOR, "a counter never wraps");
@@ -60,7 +59,7 @@ static void keep_channels(struct seal *seal, const struct seal_keys *keys)
         used_ns[place] = seal->key_used_ns[i];
     }
     memcpy(seal->key_used_ns, used_ns, sizeof seal->key_used_ns);
-    for (uint32_t i = 0; i < seal->slot_count; i++) {
+    for (uint32_t i = 0; i < seal->state->used_slots; i++) {
         struct channel *channel = &seal->channels[i];
         bool is_plain = channel->state == CHANNEL_PLAIN;
         if (channel->state == CHANNEL_FREE || (is_plain && keys->plain_role != NIC_ROLE_NONE)) {
@@ -82,7 +81,7 @@ void seal_set_keys(struct nic *nic, const struct seal_keys *keys)
     ASSERT(keys->own < keys->count);
     ASSERT(seal->config.node == 0 || keys->keys[keys->own].role == NIC_ROLE_NODE);
     keep_channels(seal, keys);
-    seal->sodium.wipe(&seal->keys, sizeof seal->keys);
+    seal->sodium.wipe(seal->keys.keys, seal->keys.count * sizeof seal->keys.keys[0]);
     seal->keys.count = keys->count;
     seal->keys.own = keys->own;
     seal->keys.encrypts = keys->encrypts;
@@ -183,15 +182,28 @@ static int seal_wait_fd(const struct nic *nic)
     return nic_wait_fd(nic->inner);
 }
 
+/* A wipe of all memory would first have to get the pages that a client has never touched. */
+static void wipe_secrets(struct seal *seal)
+{
+    struct seal_state *state = seal->state;
+    void (*wipe)(void *memory, size_t bytes) = seal->sodium.wipe;
+    for (uint32_t i = 0; i < jobs_count(seal); i++) {
+        wipe(&state->jobs.ring[(state->jobs.finished + i) % JOBS_MAX], sizeof(struct job));
+    }
+    wipe(state->ciphers, min_u32(state->used_slots, SEAL_CIPHERS) * sizeof state->ciphers[0]);
+    wipe(seal->channels, state->used_slots * sizeof *seal->channels);
+    wipe(seal->destinations, state->used_destinations * sizeof *seal->destinations);
+    wipe(seal->keys.keys, seal->keys.count * sizeof seal->keys.keys[0]);
+}
+
 struct nic *seal_unwrap(struct nic *nic)
 {
     struct seal *seal = to_seal(nic);
     struct nic *inner = nic->inner;
     struct sodium sodium = seal->sodium;
     struct mem regions[] = {seal->state_mem, seal->mem}; /* `seal` is in the second. */
+    wipe_secrets(seal);
     for (size_t i = 0; i < sizeof regions / sizeof regions[0]; i++) {
-        mem_forget_gaps(regions[i].base, regions[i].bytes);
-        sodium.wipe(regions[i].base, regions[i].bytes);
         mem_close(&regions[i]);
     }
     crypto_unload(&sodium);
@@ -264,7 +276,10 @@ static struct seal *allocate(const struct seal_config *config)
     uint32_t slots = peer_slots + config->clients_max;
     ASSERT(slots <= CHANNEL_SLOTS_MAX);
     uint64_t buffers_bytes = (uint64_t)(RX_BURST_MAX + TX_BURST_MAX) * FRAME_BYTES_MAX;
+    uint32_t peer_hellos = config->node != 0 ? SEAL_HELLOS_WAITING : 0;
+    uint32_t client_hellos = max_u32(peer_hellos, min_u32(config->clients_max, CROWD_HELLOS));
     uint64_t state_bytes = sizeof(struct seal_state) +
+                           (peer_hellos + client_hellos) * sizeof(struct waiting_hello) +
                            slots * (sizeof(struct channel) + sizeof(uint32_t)) +
                            config->destinations_max * sizeof(struct destination);
     struct mem mem;
@@ -281,10 +296,14 @@ static struct seal *allocate(const struct seal_config *config)
         return NULL;
     }
     seal->state = mem_alloc(state, "handshakes", 1, sizeof *seal->state, LINE_BYTES);
-    seal->channels = mem_alloc(state, "channels", slots, sizeof *seal->channels, LINE_BYTES);
     seal->buckets = mem_alloc(state, "buckets", slots, sizeof *seal->buckets, LINE_BYTES);
+    seal->channels = mem_alloc(state, "channels", slots, sizeof *seal->channels, LINE_BYTES);
     seal->destinations = mem_alloc(state, "destinations", config->destinations_max,
                                    sizeof *seal->destinations, LINE_BYTES);
+    struct waiting_hello *waiting =
+        mem_alloc(state, "hellos", peer_hellos + client_hellos, sizeof *waiting, LINE_BYTES);
+    seal->hello_rings[true] = (struct hello_ring){waiting, peer_hellos};
+    seal->hello_rings[false] = (struct hello_ring){waiting + peer_hellos, client_hellos};
     seal->peer_slots = peer_slots;
     seal->slot_count = slots;
     /* A child of fork() that went on in a channel would repeat the nonces of its parent. */

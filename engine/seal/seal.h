@@ -43,13 +43,13 @@ struct seal_config {
     struct seal_environment environment; /* clock_now_ns() and getrandom(). */
 };
 
-/* Wrap `*nic`, and replace it with the layer. nic_close() then wipes the layer and closes both.
+/* Wrap `*nic`, and replace it with the layer. nic_close() wipes its secrets and closes both.
  *
  * The layer maps its own memory, which no core dump contains. Returns 0; or -ENOTSUP without
  * libsodium, or -ENOMEM, with FAULT_ENVIRONMENT and `*nic` unchanged. */
 MUST_USE int seal_open(struct nic **nic, const struct seal_config *config, struct fault *fault);
 
-/* Wipe and free the layer alone. Returns the port that it wrapped, which stays open. */
+/* Wipe its secrets and free the layer alone. Returns the port that it wrapped, which stays open. */
 struct nic *seal_unwrap(struct nic *nic);
 
 static inline bool seal_is_layer(const struct nic *nic)
@@ -134,7 +134,7 @@ const struct seal_counters *seal_counters(const struct nic *nic);
 struct seal_key_use {
     const char *name; /* Valid until the keys are replaced. */
     enum nic_role role;
-    bool was_used;   /* The layer has accepted a frame or a HELLO with the key's secret. */
+    bool was_used;   /* A node has accepted a frame or a HELLO with the key's secret. */
     uint64_t age_ns; /* From the last of these to the latest burst. */
 };
 

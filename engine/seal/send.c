@@ -5,6 +5,9 @@
  */
 #include "engine/seal/internal.h"
 
+/* A first frame up to this size is sealed on the stack, which many clients of a thread share. */
+constexpr uint32_t STACK_FRAME_BYTES = 1536;
+
 struct prefix_layout seal_prefix(const struct seal *seal, enum wire_seal_kind kind, uint32_t bytes)
 {
     return (struct prefix_layout){.magic = WIRE_MAGIC,
@@ -42,7 +45,7 @@ check_role(struct seal *seal, const struct channel *channel, const struct nic_se
 }
 
 struct nic_send
-seal_frame(struct seal *seal, struct channel *channel, const struct nic_send *send, uint32_t number)
+seal_frame(struct seal *seal, struct channel *channel, const struct nic_send *send, uint8_t *frame)
 {
     uint32_t bytes = send->head_bytes + send->body_bytes;
     ASSERT(channel->state == CHANNEL_PROVEN);
@@ -51,7 +54,6 @@ seal_frame(struct seal *seal, struct channel *channel, const struct nic_send *se
     if (channel->granted != NIC_ROLE_NODE) {
         check_role(seal, channel, send);
     }
-    uint8_t *frame = seal->tx_buffers + (size_t)number * FRAME_BYTES_MAX;
     memcpy(frame, send->head, send->head_bytes);
     if (send->body_bytes > 0) {
         memcpy(frame + send->head_bytes, send->body, send->body_bytes);
@@ -86,6 +88,7 @@ uint32_t seal_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t c
 {
     struct seal *seal = to_seal(nic);
     struct nic_send out[TX_BURST_MAX];
+    alignas(64) uint8_t first_frame[STACK_FRAME_BYTES];
     uint32_t out_count = 0;
     uint32_t held_count = 0;
     uint32_t unsealed = 0;
@@ -106,7 +109,9 @@ uint32_t seal_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t c
             channel = NULL;
         }
         if (LIKELY(channel != NULL)) {
-            out[out_count] = seal_frame(seal, channel, send, out_count);
+            bool fits = out_count == 0 && send->head_bytes + send->body_bytes <= sizeof first_frame;
+            uint8_t *frame = fits ? first_frame : seal_tx_buffer(seal, out_count);
+            out[out_count] = seal_frame(seal, channel, send, frame);
             out_count++;
         } else {
             unsealed |= 1u << i;

@@ -145,6 +145,24 @@ static void channels_are_renewed_without_loss_and_end_when_they_are_not(void **s
     assert_int_equal(seal_facts(node->layer).channel_count, 0);
 }
 
+static void a_client_of_one_node_needs_no_handshake_when_it_turns_to_another(void **state)
+{
+    (void)state;
+    assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
+    world.now_ns += SEAL_HELD_NS;
+    assert_int_equal(exchange(client, peer, WIRE_STATUS), 1);
+    for (uint32_t i = 0; i < 31; i++) {
+        world.now_ns += i == 0 ? SEAL_RENEW_NS / 10 - SEAL_HELD_NS : SEAL_RENEW_NS / 10;
+        assert_int_equal(exchange(client, node, WIRE_REQUEST), 1);
+    }
+    assert_int_equal(seal_counters(peer->layer)->hellos_answered, 4);
+    send_frame(client, peer, WIRE_REQUEST);
+    struct datagram request = take(WIRE_REQUEST);
+    assert_int_equal(seal_host_receive(peer, &request), 1);
+    assert_int_equal(exchange(peer, client, WIRE_REPLY), 1);
+    assert_int_equal(seal_counters(client->layer)->hellos_sent, 8);
+}
+
 static void rotation_keeps_channels_until_their_key_is_deleted(void **state)
 {
     (void)state;
@@ -225,6 +243,28 @@ static void a_flood_of_hellos_is_limited_and_delays_no_peer(void **state)
     assert_in_range(counters->tx_refusals, 1, SEAL_RATE_BURST + 200);
     assert_int_equal(exchange(peer, node, WIRE_PRE_VOTE), 1);
     assert_int_equal(counters->sessions_evicted, 0);
+}
+
+static void a_crowd_that_connects_at_once_is_answered_without_a_wait(void **state)
+{
+    (void)state;
+    constexpr uint32_t count = SEAL_HELLOS_WAITING + SEAL_RATE_BURST + 1;
+    static struct datagram crowd[count];
+    node->config.clients_max = count;
+    seal_host_restart(node);
+    send_frame(client, node, WIRE_STATUS);
+    const struct datagram hello = take(WIRE_HELLO);
+    for (uint32_t i = 0; i < count; i++) {
+        crowd[i] = hello;
+        crowd[i].from.port = (uint16_t)(1 + i);
+    }
+    node->inbox = crowd;
+    node->inbox_count = count;
+    do {
+        (void)seal_host_receive(node, nullptr);
+    } while (seal_deadline_ns(node->layer) <= world.now_ns);
+    assert_int_equal(seal_counters(node->layer)->hellos_answered, count);
+    assert_int_equal(seal_counters(node->layer)->hellos_busy, 0);
 }
 
 /* ---- Workers ---- */
@@ -395,9 +435,13 @@ int main(void)
         cmocka_unit_test_setup(forged_refusals_and_old_hellos_end_no_channel, reopen_world),
         cmocka_unit_test_setup(channels_are_renewed_without_loss_and_end_when_they_are_not,
                                reopen_world),
+        cmocka_unit_test_setup(a_client_of_one_node_needs_no_handshake_when_it_turns_to_another,
+                               reopen_world),
         cmocka_unit_test_setup(rotation_keeps_channels_until_their_key_is_deleted, reopen_world),
         cmocka_unit_test_setup(the_last_use_of_a_key_follows_its_secret, reopen_world),
         cmocka_unit_test_setup(a_flood_of_hellos_is_limited_and_delays_no_peer, reopen_world),
+        cmocka_unit_test_setup(a_crowd_that_connects_at_once_is_answered_without_a_wait,
+                               reopen_world),
         cmocka_unit_test_setup(workers_compute_both_sides_of_a_handshake, reopen_world),
         cmocka_unit_test_setup(a_channel_accepts_nothing_before_its_worker_has_made_its_keys,
                                reopen_world),

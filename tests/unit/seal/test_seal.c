@@ -361,6 +361,33 @@ static void keys_and_channels_are_left_out_of_core_dumps(void **state)
     assert_false(is_not_dumped(&world));
 }
 
+/* A page that was only read counts too. */
+static uint32_t touched_pages(const struct mem *mem)
+{
+    unsigned char pages[1024] = {};
+    uint32_t count = 0;
+    assert_true(mem->bytes <= sizeof pages * PAGE_BYTES);
+    assert_int_equal(mincore(mem->base, mem->bytes, pages), 0);
+    for (size_t i = 0; i < sizeof pages; i++) {
+        count += pages[i] & 1;
+    }
+    return count;
+}
+
+static void a_client_touches_only_the_slots_that_it_uses(void **state)
+{
+    (void)state;
+    client->config.destinations_max = SEAL_DESTINATIONS;
+    client->config.is_untouched = true;
+    seal_host_restart(client);
+    for (uint32_t i = 0; i < 10; i++) {
+        world.now_ns += SEAL_SWEEP_NS;
+        assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
+        assert_int_equal(exchange(node, client, WIRE_STATUS_REPLY), 1);
+    }
+    assert_in_range(touched_pages(&to_seal(client->layer)->state_mem), 1, 10);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -378,6 +405,7 @@ int main(void)
         cmocka_unit_test_setup(a_channel_leaves_no_key_in_the_ciphers_that_another_takes_over,
                                reopen_world),
         cmocka_unit_test_setup(keys_and_channels_are_left_out_of_core_dumps, reopen_world),
+        cmocka_unit_test_setup(a_client_touches_only_the_slots_that_it_uses, reopen_world),
     };
     return cmocka_run_group_tests(tests, open_world, NULL);
 }
