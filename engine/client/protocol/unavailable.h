@@ -14,7 +14,7 @@
     "themselves unless the log is full"
 
 /* A possible cause, if no node answers a client that has a key. It never tries plain frames itself,
- * because whoever can drop its packets could then read its records. */
+ * because a host that drops its packets could then read its records. */
 #define UNAVAILABLE_WITHOUT_KEYS                                                                   \
     "the nodes run without keys and ignore this client's key (then set THOLE_KEYS=none)"
 

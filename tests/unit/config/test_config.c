@@ -567,23 +567,28 @@ static void key_file_is_beside_a_configuration_that_has_a_folder(void **state)
     }
 }
 
-#define WITH_KEYS(value) "[cluster]\nkeys =" value "\nid = 1\n[node 7]\naddress = 10.0.0.1:7000\n"
+static const char *with_keys(const char *value)
+{
+    static char text[128];
+    (void)snprintf(text, sizeof text,
+                   "[cluster]\nkeys =%s\nid = 1\n[node 7]\naddress = 10.0.0.1:7\n", value);
+    return text;
+}
 
 static void only_none_turns_keys_off(void **state)
 {
     (void)state;
-    static const char *const off[] = {WITH_KEYS("none"), WITH_KEYS(" None ; a test\r"),
-                                      WITH_KEYS(" \"NONE\"")};
+    static const char *const off[] = {"none", " None ; a test\r", " \"NONE\""};
     for (uint32_t i = 0; i < sizeof off / sizeof off[0]; i++) {
-        const struct config config = parse(off[i]);
+        const struct config config = parse(with_keys(off[i]));
         assert_true(config.has_keys_off && config.keys[0] == '\0');
     }
-    const struct config named = parse(WITH_KEYS(" ./none"));
+    const struct config named = parse(with_keys(" ./none"));
     assert_string_equal(named.keys, "/etc/thole/./none");
     assert_false(named.has_keys_off);
-    expect_refused(WITH_KEYS(""), 2, "`keys = none`");
-    expect_refused(WITH_KEYS(" Off"), 2, "`keys = none`");
-    expect_refused(WITH_KEYS(" false"), 2, "`keys = none`");
+    expect_refused(with_keys(""), 2, "`keys = none`");
+    expect_refused(with_keys(" Off"), 2, "`keys = none`");
+    expect_refused(with_keys(" false"), 2, "`keys = none`");
 }
 
 static void local_configuration_is_valid(void **state)
