@@ -15,14 +15,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static struct seal_world world;
 static struct datagram datagram;
 
-/* Node 1 receives. Node 2 has a node's key, and the clients those of a writer and a reader. */
+/* Node 1 receives. Node 2 encrypts with AES, a writer with ChaChaPoly, and a reader does not. */
 static void open_channels(void)
 {
     seal_world_open(&world, 1);
+    world.hosts[1].keys.encrypts = world.hosts[2].keys.encrypts = true;
+    world.hosts[2].sodium.has_aes = false;
     world.hosts[3].keys.keys[0] = seal_world_key(NIC_ROLE_READER);
-    world.hosts[3].keys.encrypts = true;
-    seal_host_restart(&world.hosts[3]);
     for (uint32_t i = 1; i < SEAL_WORLD_HOSTS; i++) {
+        seal_host_restart(&world.hosts[i]);
         seal_world_frame(&world.hosts[i], &world.hosts[0], WIRE_STATUS, &datagram);
         seal_host_send(&world.hosts[i], &datagram);
         seal_world_settle(&world);

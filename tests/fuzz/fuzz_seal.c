@@ -1,8 +1,11 @@
-/* fuzz_seal.c: a sender without a key controls the network between four layers of engine/seal/.
+/* fuzz_seal.c: an attacker controls the network between four layers of engine/seal/. It has a key
+ * only for handshakes, in which it may say anything.
  *
  * The input is a list of steps of four bytes. No layer may accept as sealed a frame that is
- * changed, invented or repeated, or answer it with more bytes. At the end frames must arrive again.
+ * changed, invented or repeated, or answer it with more bytes. A layer that encrypts, as all do at
+ * first, seals no frame in another way. At the end frames must arrive again.
  */
+#include "engine/seal/noise.h"
 #include "engine/wire/seal_frames.h"
 #include "tests/support/frames.h"
 #include "tests/support/seal_world.h"
@@ -11,7 +14,27 @@
 #define STEPS_MAX    256u
 #define RECORDED_MAX 8u
 
-enum step { SEND, DELIVER, SETTLE, LOSE, CHANGE, REPEAT, INVENT, WAIT, RESTART, SET_KEYS, STEPS };
+/* Enough for a handshake and a frame, if both sides have a worker. */
+constexpr uint32_t WORKER_ROUNDS = 4;
+
+/* The saved inputs have these numbers. */
+enum step {
+    SEND,
+    DELIVER,
+    SETTLE,
+    LOSE,
+    CHANGE,
+    REPEAT,
+    INVENT,
+    WAIT,
+    RESTART,
+    SET_KEYS,
+    COMPUTE,
+    SIGN_HELLO,
+    SIGN_WELCOME,
+    FLOOD,
+    STEPS,
+};
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -19,6 +42,7 @@ static struct seal_world world;
 static struct datagram datagram;
 static struct datagram recorded[RECORDED_MAX]; /* Handshakes, and frames that were accepted. */
 static uint32_t recorded_count;
+static bool has_flooded; /* A flood is slow, so an input has only one. */
 
 static struct seal_host *host_at(struct nic_address address)
 {
@@ -71,6 +95,76 @@ static void invent(struct seal_host *host, const uint8_t *bytes, size_t left)
     deliver_forged(host);
 }
 
+static int write_low_order_point(uint8_t *out, const uint8_t *secret)
+{
+    (void)secret;
+    memset(out, 0, CRYPTO_KEY_BYTES);
+    return 0;
+}
+
+/* Take a HELLO from the network. With its sender's key, either change one byte of it, or answer it
+ * with the rest of the input as the grant. */
+static void sign(enum step step, const uint8_t *bytes, size_t left)
+{
+    struct hello_layout hello;
+    datagram = *seal_world_take(&world);
+    memcpy(&hello, datagram.data, sizeof hello);
+    if (hello.prefix.kind != WIRE_HELLO) {
+        return;
+    }
+    struct seal_host *sender = host_at(datagram.from);
+    struct sodium sodium = sender->sodium;
+    sodium.x25519_base = (bytes[1] & 1) != 0 ? write_low_order_point : sodium.x25519_base;
+    enum suite suite = (enum suite)hello.suite;
+    ((uint8_t *)&hello)[bytes[2] % NOISE_PROLOGUE_BYTES] ^= step == SIGN_HELLO ? bytes[3] : 0;
+    struct noise noise;
+    noise_init(&sodium, &noise, suite, sender->keys.keys[0].secret, &hello);
+    memset(noise.secret, bytes[1], sizeof noise.secret);
+    if (step == SIGN_HELLO) {
+        noise_write_first(&sodium, &noise, hello.message);
+        memcpy(datagram.data, &hello, sizeof hello);
+        recorded[recorded_count++ % RECORDED_MAX] = datagram;
+        deliver_forged(host_at(datagram.to));
+        return;
+    }
+    struct grant_layout grant = {};
+    memcpy(&grant, bytes + 2, left - 2 < sizeof grant ? left - 2 : sizeof grant);
+    struct welcome_layout welcome = {.prefix = hello.prefix};
+    welcome.prefix.kind = WIRE_WELCOME;
+    welcome.prefix.frame_bytes = sizeof welcome;
+    welcome.prefix.from = 0;
+    welcome.prefix.to = hello.prefix.from;
+    bool is_written = noise_read_first(&sodium, &noise, hello.message) &&
+                      noise_write_second(&sodium, &noise, &grant, sizeof grant, welcome.message);
+    ASSERT(is_written);
+    memcpy(datagram.data, &welcome, sizeof welcome);
+    datagram.bytes = sizeof welcome;
+    datagram.from = datagram.to;
+    deliver_forged(sender);
+}
+
+/* Repeat a recorded frame `count` times, from one port after the other. */
+static void repeat(struct seal_host *host, const uint8_t *bytes, uint32_t count)
+{
+    datagram = recorded[bytes[2] % recorded_count % RECORDED_MAX];
+    datagram.from.port = (uint16_t)(datagram.from.port + bytes[3] / 16);
+    for (uint32_t i = 0; i < count; i++, datagram.from.port++) {
+        deliver_forged(host);
+    }
+}
+
+/* The step COMPUTE does the work of a worker. */
+static void ignore_wake(void *context)
+{
+    (void)context;
+}
+
+static void compute(struct seal_host *host)
+{
+    seal_compute(host->layer);
+    ASSERT(seal_host_receive(host, nullptr) == 0);
+}
+
 static void set_keys(struct seal_host *host, const uint8_t *bytes)
 {
     host->keys.encrypts = (bytes[2] & 1) != 0;
@@ -95,9 +189,14 @@ static void run_step(const uint8_t *bytes, size_t left)
     } else if (step <= CHANGE && world.head != world.tail) {
         take_next(step, bytes);
     } else if (step == REPEAT && recorded_count > 0) {
-        datagram = recorded[bytes[2] % recorded_count % RECORDED_MAX];
-        datagram.from.port = (uint16_t)(datagram.from.port + bytes[3] / 16);
-        deliver_forged(host);
+        repeat(host, bytes, 1);
+    } else if (step == FLOOD && recorded_count > 0 && !has_flooded) {
+        has_flooded = true;
+        repeat(host, bytes, SEAL_HELLOS_WAITING + 4);
+    } else if ((step == SIGN_HELLO || step == SIGN_WELCOME) && world.head != world.tail) {
+        sign(step, bytes, left);
+    } else if (step == COMPUTE) {
+        compute(host);
     } else if (step == INVENT) {
         invent(host, bytes, left);
     } else if (step == WAIT) {
@@ -107,17 +206,37 @@ static void run_step(const uint8_t *bytes, size_t left)
         host->sodium.has_aes &= (bytes[2] & 1) == 0;
         host->config.renew_frames = SEAL_HELD_FRAMES << bytes[3] % 4;
         seal_host_restart(host);
+        if ((bytes[2] & 2) != 0) {
+            seal_set_worker(host->layer, (struct seal_worker){ignore_wake, nullptr});
+        }
     } else if (step == SET_KEYS) {
         set_keys(host, bytes);
     }
 }
 
+/* Check the frames that were sent since the ring's head was at `first`. */
+static void check_encryption(uint32_t first)
+{
+    for (uint32_t i = first; i != world.head; i++) {
+        const struct datagram *sent = &world.sent[i % SEAL_WORLD_FRAMES];
+        ASSERT(!host_at(sent->from)->keys.encrypts ||
+               sent->data[offsetof(struct prefix_layout, form)] != WIRE_AUTHENTICATED);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    world.is_untouched = true;
     seal_world_open(&world, 1);
     recorded_count = 0;
+    has_flooded = false;
+    for (uint32_t i = 0; i < SEAL_WORLD_HOSTS; i++) {
+        set_keys(&world.hosts[i], (const uint8_t[STEP_BYTES]){[2] = 1});
+    }
     for (size_t at = 0; at + STEP_BYTES <= size && at < STEPS_MAX * STEP_BYTES; at += STEP_BYTES) {
+        uint32_t first = world.head;
         run_step(data + at, size - at);
+        check_encryption(first);
     }
     struct seal_host *node = &world.hosts[0];
     struct seal_host *client = &world.hosts[SEAL_WORLD_NODES];
@@ -128,7 +247,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         world.now_ns += SEAL_IDLE_NS;
         seal_world_frame(client, node, WIRE_STATUS, &datagram);
         seal_host_send(client, &datagram);
-        seal_world_settle(&world);
+        for (uint32_t round = 0; round < WORKER_ROUNDS; round++) {
+            compute(client);
+            compute(node);
+            seal_world_settle(&world);
+        }
     }
     ASSERT(node->accepted_count > before);
     seal_world_close(&world);

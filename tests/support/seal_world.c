@@ -89,6 +89,7 @@ void seal_world_open(struct seal_world *world, uint64_t seed)
             .config = {.keys = &host->keys,
                        .cluster = SEAL_WORLD_CLUSTER,
                        .node = is_node ? (uint8_t)(i + 1) : 0,
+                       .is_untouched = world->is_untouched,
                        .destinations_max = SEAL_WORLD_NODES,
                        .clients_max = 8,
                        .environment = {now_ns, fill_random, world, &host->sodium}},

@@ -37,6 +37,7 @@ struct seal_host {
 };
 
 struct seal_world {
+    bool is_untouched; /* As in seal_config: layers open faster. */
     uint64_t now_ns;
     struct prng prng;
     struct seal_host hosts[SEAL_WORLD_HOSTS];
@@ -48,7 +49,7 @@ struct seal_world {
 /* The key of a role. Nodes have all four, and clients that of a writer. */
 struct seal_key seal_world_key(enum nic_role role);
 
-/* `world` must be zeros, or closed. */
+/* `world` must be closed, or zeros apart from `is_untouched`. */
 void seal_world_open(struct seal_world *world, uint64_t seed);
 void seal_world_close(struct seal_world *world);
 
