@@ -11,8 +11,22 @@ x-node: &node
   cap_drop: [ALL]
   # The default profile denies io_uring.
   security_opt: ["seccomp=unconfined", "no-new-privileges:true"]
+  depends_on:
+    keys: {condition: service_completed_successfully}
 
 services:
+  # Makes the nodes' key once. The volume keeps it.
+  keys:
+    image: thole
+    pull_policy: never
+    entrypoint: [sh, -c]
+    command:
+      - cd /etc/thole/keys && { test -s cluster.keys || thole key new nodes node -o cluster.keys; }
+    read_only: true
+    cap_drop: [ALL]
+    volumes:
+      - keys:/etc/thole/keys
+
   node1:
     <<: *node
     command: [start, --node, "1"]
@@ -43,7 +57,7 @@ services:
       - keys:/etc/thole/keys:ro
       - log3:/var/lib/thole
 
-  # Runs commands. Only this service can change the key file.
+  # Runs commands. Unlike the nodes, it can change the key file.
   client:
     image: thole
     pull_policy: never

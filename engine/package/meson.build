@@ -24,18 +24,20 @@ installed_targets += custom_target(
   install: true, install_dir: get_option('mandir'), install_tag: 'man',
 )
 
-thole_service = configure_file(
-  input: 'node.service.in', output: 'thole@.service',
-  configuration: {'bindir': get_option('prefix') / get_option('bindir')},
-  install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system', install_tag: 'systemd',
-)
-foreach name : ['archive', 'metrics']
+program_folders = {
+  'bindir': get_option('prefix') / get_option('bindir'),
+  'libexecdir': get_option('prefix') / get_option('libexecdir') / 'thole',
+}
+foreach name, unit : {'node': 'thole@', 'archive': 'thole-archive', 'metrics': 'thole-metrics'}
   configure_file(
-    input: name + '.service.in', output: 'thole-' + name + '.service',
-    configuration: {'bindir': get_option('prefix') / get_option('bindir')},
+    input: name + '.service.in', output: unit + '.service', configuration: program_folders,
     install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system', install_tag: 'systemd',
   )
 endforeach
+configure_file(
+  input: 'with-service-key.in', output: '@BASENAME@', configuration: program_folders,
+  install_dir: program_folders['libexecdir'], install_mode: 'rwxr-xr-x', install_tag: 'systemd',
+)
 # Alert rules for Prometheus, and a dashboard for Grafana.
 install_subdir('monitoring', install_dir: datadir / 'thole', install_tag: 'monitoring')
 # The users of the nodes and of the archiver, and the folder of the logs.

@@ -151,11 +151,11 @@ class Service(Installation):
         # The program stands in the scratch folder and not where the service will look for it.
         with open(self.service(name), encoding="utf-8") as file:
             text = file.read()
-        begin = f"ExecStart={self.prefix[len(self.root):]}/bin/thole "
+        begin = f"ExecStart={self.prefix[len(self.root):]}/"
         self.assertIn(begin, text)
         path = self.path(name)
         with open(path, "w", encoding="utf-8") as out:
-            out.write(text.replace(begin, f"ExecStart={self.prefix}/bin/thole "))
+            out.write(text.replace(begin, f"ExecStart={self.prefix}/"))
         done = subprocess.run(["systemd-analyze", "verify", "--man=no", path], text=True,
                               capture_output=True, check=False, timeout=60)
         self.assertEqual((done.returncode, done.stderr), (0, ""))
@@ -358,6 +358,15 @@ class Source(CommandCase):
                                      "example.c", "example_kv.c", "example_kv.py",
                                      "example_service.py",
                                      "threads.cpp", "threads.go", "Threads.java"})
+
+    def test_a_client_needs_libsodium_unless_its_user_turns_keys_off(self):
+        pathlib.Path(self.path("sodium.h")).write_text("#error missing\n")
+        pathlib.Path(self.path("hide.ini")).write_text(
+            f"[built-in options]\nc_args = ['-I{self.folder}']\n")
+        common = [harness.REPOSITORY, "-Dclient_only=true", "--native-file=hide.ini"]
+        with self.assertRaisesRegex(AssertionError, "libsodium-dev.*-Dlibsodium=disabled"):
+            self.meson("refused", *common)
+        self.meson("build", *common, "-Dlibsodium=disabled")
 
     def test_a_client_without_libsodium_refuses_keys(self):
         self.meson("build", harness.REPOSITORY, "-Dclient_only=true", "-Dlibsodium=disabled",

@@ -3,13 +3,15 @@
 import glob
 import json
 import os
+import platform
 import re
 import shutil
 import signal
 import unittest
 
 import harness
-from harness import REPOSITORY, metrics
+from compat import released
+from harness import REPOSITORY, manual, metrics
 from harness.languages import first_program
 from harness.platforms import containers, debian_packages, debian_root
 from harness.commands import is_optimized_at_link_time
@@ -44,15 +46,61 @@ StandardError=inherit
 ExecStopPost=/bin/sh -c 'echo $EXIT_STATUS >/test.code; systemctl exit --force'
 """
 
-CLUSTER = """
-rm -rf /var/lib/thole/*
-export THOLE_CONFIG=/etc/thole/cluster.ini
-for node in 1 2 3; do
-    runuser -u thole -- thole format --node $node
-done
-systemctl enable --now thole@1 thole@2 thole@3
-until thole check; do sleep 0.5; done
+# Every boot begins with a machine that has never had the package thole.
+CLEAN = """
+sudo() { "$@"; }
+fails() { if "$@"; then echo "did not fail: $*"; exit 1; fi; }
+install_thole() { dpkg --install /packages/thole_*.deb >/said 2>&1 || { cat /said; exit 1; }; }
+pid() { systemctl show --value --property MainPID $1; }
+drop_in() {
+    mkdir -p /run/systemd/system/$1.service.d
+    printf '%s\\n' [Service] "${@:2}" >/run/systemd/system/$1.service.d/test.conf
+    systemctl daemon-reload
+}
+trap 'echo "failed in line $LINENO: $BASH_COMMAND"; cat /said; journalctl -n 30 -u "thole*"' ERR
+set -E
+dpkg --purge thole
+rm -rf /etc/thole /var/lib/thole /var/lib/thole-archive /etc/systemd/system/*.wants/thole@*
+rm -f /home/user/*.keys
+export THOLE_CONFIG=/etc/thole/cluster.ini USER=user
 cd /home/user
+"""
+
+NODES = manual.recipe("operating/install.md", "thole format")
+OWN_KEY = manual.recipe("operating/install.md", "thole key add").replace("echo hello |", "#")
+CLUSTER = "install_thole\n" + NODES + OWN_KEY
+
+# Appends records, and expects that both services see them.
+SERVICES = """
+systemctl restart thole-metrics thole-archive
+seq 10 | thole append
+timeout 60 sh -c 'until [ "$(thole archive read /var/lib/thole-archive)" = "$(thole read)" ]
+                  do sleep 1; done'
+curl --silent --fail --retry 60 --retry-delay 1 --retry-connrefused --output /scrape \\
+    http://127.0.0.1:9701/metrics
+test $(grep -c '^thole_node_up{.*} 1$' /scrape) = 3
+"""
+
+# A stand-in for the package of 0.9.0: today's programs with its conffile and services, from /0.9.0.
+# Its nodes have no keys.
+OLD_CLUSTER = """
+old=$(mktemp -d)
+dpkg-deb --raw-extract /packages/thole_*.deb $old
+sed -i 's/^Version: .*/Version: 0.9.0/' $old/DEBIAN/control
+sed -i 's/^    \\(install_sample\\|make_sample_keys\\) .*/:/' $old/DEBIAN/postinst
+cp /0.9.0/cluster.ini $old/etc/thole
+echo /etc/thole/cluster.ini >$old/DEBIAN/conffiles
+for name in metrics archive; do
+    sed s,@bindir@,/usr/bin, /0.9.0/$name.service.in >$old/lib/systemd/system/thole-$name.service
+done
+dpkg-deb -Znone --build $old /run/old.deb
+dpkg --install /run/old.deb
+rm -r $old /run/old.deb
+systemctl set-environment THOLE_KEYS=none
+export THOLE_KEYS=none
+""" + NODES + """
+systemctl unset-environment THOLE_KEYS
+unset THOLE_KEYS
 """
 
 PYTHON = """
@@ -86,30 +134,6 @@ async def append() -> int | None:
 
 print("offset", asyncio.run(append()))
 wrong: int = thole.version()
-"""
-
-# Follows the comment of the unit, and undoes that for the next case.
-KEYS = """
-cd /etc/thole
-cp cluster.ini /run/cluster.ini
-settings=/run/systemd/system/thole-metrics.service.d
-trap 'cp /run/cluster.ini /etc/thole; rm /etc/thole/*.keys' EXIT
-thole key new nodes node --output cluster.keys
-thole key new metrics reader --output metrics.keys
-cat metrics.keys >>cluster.keys
-chown thole cluster.keys
-sed -i '/^.cluster.$/a keys = cluster.keys' cluster.ini
-mkdir -p $settings
-sed -n '/has keys/,$s/^#     //p' /lib/systemd/system/thole-metrics.service >$settings/keys.conf
-systemctl daemon-reload
-"""
-
-SCRAPE = """
-systemctl start thole-metrics
-curl --silent --fail --retry 60 --retry-delay 1 --retry-connrefused --output /scrape \\
-    http://127.0.0.1:9701/metrics || { journalctl --unit thole-metrics; exit 1; }
-systemctl stop thole-metrics
-test "$(systemctl show --value --property Result thole-metrics)" = success
 """
 
 CMAKE = """
@@ -157,7 +181,11 @@ class Packages(unittest.TestCase):
         cls.enter("apt-get update && apt-get install -y "
                   "/packages/*.deb cmake curl gcc libc6-dev make pkg-config "
                   "default-jdk-headless golang-go", network="machine")
-        cls.enter("useradd --create-home user")
+        cls.enter("useradd --create-home user; mkdir /0.9.0")
+        for name in "cluster.ini", "archive.service.in", "metrics.service.in":
+            with open(f"{cls.root}/0.9.0/{name}", "w", encoding="ascii") as out:
+                out.write(run("git", "show", f"{released.V0_9_0.commit}:engine/package/{name}",
+                              cwd=REPOSITORY))
 
     @classmethod
     def enter(cls, script, network="none"):
@@ -173,7 +201,7 @@ class Packages(unittest.TestCase):
         os.mkdir(cgroup)
         self.addCleanup(lambda: [os.rmdir(folder)
                                  for folder, _, _ in os.walk(cgroup, topdown=False)])
-        for name, text in {"test.sh": script, "etc/systemd/system/test.service": UNIT,
+        for name, text in {"test.sh": CLEAN + script, "etc/systemd/system/test.service": UNIT,
                            "test.out": "", "test.code": "the script did not end"}.items():
             with open(os.path.join(self.root, name), "w", encoding="ascii") as out:
                 out.write(text)
@@ -205,6 +233,7 @@ class Packages(unittest.TestCase):
             else:
                 said = output(re.sub("^compose run --rm (-T )?", "", call), stdin)
         self.assertEqual(said, "hello\n")
+        self.assertEqual(run("find", self.stages["image"].root, "-name", "*.keys"), "")
         for name, number in ("node1", signal.SIGTERM), ("node2", signal.SIGKILL):
             self.assertEqual(compose.stop(name, number) == 0, number == signal.SIGTERM)
             for node in "node1", "node2", "node3":
@@ -217,6 +246,7 @@ class Packages(unittest.TestCase):
         demo = compose.run("node1", "demo", "--out", "demo", "--duration=1s", "--log-size=64MiB")
         self.assertIn("RESULT:", demo.stdout, demo.stderr)
         output("node1 report demo")
+        self.assertEqual(run("grep", "-c", "", f"{compose.folder}/keys/cluster.keys"), "1\n")
 
     def test_cmake_finds_the_library(self) -> None:
         self.assertIn("libthole.so.0 => /", self.enter(CMAKE))
@@ -292,19 +322,18 @@ class Packages(unittest.TestCase):
         self.assertEqual(re.findall(r": error: .*\[(.*)\]", done.stdout), ["assignment"],
                          done.stdout + done.stderr)
 
-    def scrape(self, script: str) -> metrics.Samples:
-        """Run a script that starts the cluster. The metrics service must then see all nodes."""
-        self.boot(script + SCRAPE)
+    def test_the_metrics_service_has_what_the_alert_rules_and_the_dashboard_use(self) -> None:
+        self.boot(CLUSTER + """
+            test "$(systemctl is-enabled thole-metrics)" = disabled
+            test "$(systemctl is-enabled thole-archive)" = disabled
+            seq 10 | thole append
+            thole position billing 5""" + SERVICES + """
+            for service in thole-metrics thole-archive; do
+                systemctl stop $service
+                test "$(systemctl show --value --property Result $service)" = success
+            done""")
         with open(os.path.join(self.root, "scrape"), encoding="utf-8") as file:
             samples = metrics.Samples(file.read())
-        self.assertEqual(samples.by("node", "node_up"), {"1": 1, "2": 1, "3": 1})
-        return samples
-
-    def test_the_metrics_service_has_what_the_alert_rules_and_the_dashboard_use(self) -> None:
-        samples = self.scrape(CLUSTER + """
-            test "$(systemctl is-enabled thole-metrics)" = disabled
-            seq 10 | thole append
-            thole position billing 5""")
         folder = os.path.join(self.root, "usr/share/thole/monitoring")
         run(metrics.program("promtool"), "check", "rules", os.path.join(folder, "alerts.yml"))
         with open(os.path.join(folder, "alerts.yml"), encoding="utf-8") as file:
@@ -318,46 +347,148 @@ class Packages(unittest.TestCase):
             self.assertTrue(used)
             self.assertEqual(used - names, set())
 
-    def test_the_metrics_service_reaches_a_cluster_with_keys(self) -> None:
-        self.assertIn("thole_seal_rx_plain_total", self.scrape(KEYS + CLUSTER).types)
+    def test_a_first_installation_makes_keys_that_only_root_and_the_nodes_read(self) -> None:
+        for path in self.packages:
+            self.assertNotIn(".keys", run("dpkg-deb", "--contents", path))
+        self.boot("install_thole\n" + NODES + SERVICES + """
+            test "$(stat -c '%U:%G %a' /etc/thole/cluster.keys)" = "root:thole 640"
+            for user in nobody thole-archive; do
+                for file in /etc/thole/*.keys; do fails runuser -u $user -- test -r $file; done
+            done
+            test $(grep -cs ' node ' /run/credentials/thole-*/* | grep -c ':0$') = 4
+            for command in read "trim --before 5"; do
+                fails runuser -u nobody -- thole $command 2>/said
+                grep cluster.keys /said
+            done
+            test "$(thole read)" = "$(seq 10)" """)
 
-    def test_the_archive_service_copies_the_records_with_its_key(self) -> None:
-        self.boot(KEYS + CLUSTER + """
-            test "$(systemctl is-enabled thole-archive)" = disabled
-            cp /etc/thole/metrics.keys /etc/thole/archive.keys
-            settings=/run/systemd/system/thole-archive.service.d
-            mkdir -p $settings
-            sed -n 's/^#     //p' /lib/systemd/system/thole-archive.service >$settings/keys.conf
-            systemctl daemon-reload
-            seq 10 | thole append
-            systemctl start thole-archive
-            timeout 60 sh -c 'until [ "$(thole position archive)" = 10 ]; do sleep 1; done' ||
-                { journalctl --unit thole-archive; exit 1; }
-            test "$(thole archive read /var/lib/thole-archive)" = "$(seq 10)"
-            systemctl stop thole-archive
-            test "$(systemctl show --value --property Result thole-archive)" = success""")
+    def test_an_installation_makes_no_keys_beside_a_log_or_a_file_of_the_user(self) -> None:
+        self.boot("""
+            for file in /etc/thole/{cluster.ini,cluster.keys} /var/lib/thole/other/log; do
+                mkdir -p $(dirname $file)
+                echo '# mine' >$file
+                install_thole
+                test "$(cat $file)" = '# mine'
+                fails grep -r '^sample-' /etc/thole
+                dpkg --purge thole
+                rm -rf /etc/thole /var/lib/thole
+            done
+            install_thole
+            rm /etc/thole/*.keys
+            dpkg --remove thole
+            install_thole
+            test "$(ls /etc/thole)" = cluster.ini""")
+
+    def test_init_replaces_the_unused_sample_and_the_services_find_its_keys(self) -> None:
+        self.boot("""
+            install_thole
+            thole init --size 32MiB 127.0.0.1 127.0.0.1 127.0.0.1
+            fails grep -r '^sample-' /etc/thole
+            """ + NODES + SERVICES)
+
+    def test_the_steps_of_0_9_0_for_keys_work_beside_the_keys_of_the_sample(self) -> None:
+        self.boot("""
+            install_thole
+            cd /etc/thole
+            sed -i '/^.cluster.$/a keys = cluster.keys' cluster.ini
+            thole key new nodes node --output cluster.keys
+            thole key new metrics reader --output metrics.keys
+            thole key new archive reader --output elsewhere.keys
+            thole key new unknown reader --output archive.keys
+            cat metrics.keys elsewhere.keys >>cluster.keys
+            variable=Environment=THOLE_KEYS=%d/keys
+            drop_in thole-metrics LoadCredential=keys:/etc/thole/metrics.keys $variable
+            drop_in thole-archive LoadCredential=keys:/etc/thole/elsewhere.keys $variable
+            """ + NODES + SERVICES)
+
+    def test_the_services_leave_their_keys_unused_if_the_cluster_has_none(self) -> None:
+        self.boot("install_thole; sed -i '/^.cluster.$/a keys = none' $THOLE_CONFIG\n" + NODES
+                  + SERVICES + "install_thole; fails grep WARNING /said")
 
     def test_an_upgrade_restarts_a_running_metrics_service_and_no_node(self) -> None:
         self.boot(CLUSTER + """
-            pid() { systemctl show --value --property MainPID $1; }
-            dpkg --install /packages/thole_*.deb
+            files=$(sha256sum /etc/thole/*)
+            install_thole
             test $(pid thole-metrics) = 0
             systemctl start thole-metrics
             node=$(pid thole@1) metrics=$(pid thole-metrics)
-            dpkg --install /packages/thole_*.deb
+            install_thole
             systemctl is-active thole-metrics
             test $(pid thole-metrics) != $metrics
-            test $(pid thole@1) = $node""")
+            test $(pid thole@1) = $node
+            test "$(sha256sum /etc/thole/*)" = "$files"
+            fails grep WARNING /said
+            chown root:root /etc/thole/cluster.keys
+            install_thole
+            test $(grep -c 'WARNING.*cluster.keys' /said) = 3""")
 
-    def test_a_removed_package_leaves_its_logs_and_no_service(self):
-        said = self.boot(CLUSTER + """
+    def test_an_upgrade_of_0_9_0_makes_no_keys_and_names_steps_that_work(self) -> None:
+        self.boot(OLD_CLUSTER + """
+            echo '# mine' >>$THOLE_CONFIG
+            files=$(sha256sum /etc/thole/*)
+            install_thole
+            test "$(sha256sum /etc/thole/*)" = "$files"
+            test $(grep -c WARNING /said) = 3
+            sed -n '/cd .etc.thole/,/chown/p' /said >/run/steps""" + SERVICES + """
+            drop_in thole@1 Environment=THOLE_KEYS=none
+            echo 'THOLE_KEYS="none"' >/run/variables
+            drop_in thole@2 EnvironmentFile=/run/variables
+            install_thole
+            test "$(grep -o 'WARNING: node .' /said)" = 'WARNING: node 3'
+            rm -r /run/systemd/system/thole@*
+            sh -e /run/steps
+            install_thole
+            fails grep WARNING /said
+            for node in 1 2 3; do systemctl restart thole@$node; thole read; done""" + SERVICES)
+
+    def test_an_upgrade_of_0_9_0_leaves_a_sample_that_init_replaces(self) -> None:
+        self.boot(OLD_CLUSTER + """
+            systemctl disable --now thole@1 thole@2 thole@3
+            rm -r /var/lib/thole/n[123]
+            install_thole
+            test "$(ls /etc/thole)" = cluster.ini
+            thole init""")
+
+    def test_a_purge_leaves_no_service_but_the_logs_with_their_keys(self) -> None:
+        self.boot(CLUSTER + """
             systemctl start thole-metrics
+            echo kept | thole append
+            files=$(sha256sum /etc/thole/*)
             apt-get purge -y thole
-            test ! -e /etc/thole
             test -z "$(systemctl list-units --plain --no-legend --state=active 'thole*')"
-            dpkg --install /packages/thole_*.deb
-            thole log verify /var/lib/thole/n1""")
-        self.assertIn("n1/log: clean", said)
+            install_thole
+            test "$(sha256sum /etc/thole/*)" = "$files"
+            systemctl start thole@1 thole@2 thole@3
+            test "$(thole read)" = kept
+
+            systemctl stop thole@1 thole@2 thole@3
+            mv /var/lib/thole/n1 '/run/n 1'
+            rm -r /var/lib/thole/n[23]
+            sed -i 's|data = /var/lib/thole/n1|Data="/run/n 1" ; moved\\r|' $THOLE_CONFIG
+            dpkg --purge thole
+            grep -q ^sample-nodes /etc/thole/cluster.keys""")
+
+    def test_a_purge_without_logs_leaves_only_the_keys_of_the_user(self) -> None:
+        self.boot("""
+            install_thole
+            dpkg --purge thole
+            test ! -e /etc/thole
+            install_thole
+            thole key add user reader
+            dpkg --purge thole
+            test "$(cat /etc/thole/*)" = "$(cat user.keys)" """)
+
+    def test_program_and_library_depend_on_the_intel_ipsec_mb_that_they_load(self) -> None:
+        if platform.machine() != "x86_64":
+            self.skipTest("intel-ipsec-mb exists only for x86")
+        for name in "thole", "libthole0":
+            [path] = glob.glob(os.path.join(self.folder, "packages", f"{name}_*.deb"))
+            self.assertEqual(re.findall(r"libipsec-mb\d \((\S+) \d+\.\d+\)",
+                                        run("dpkg-deb", "--field", path, "Depends")), [">=", "<<"])
+        self.boot(CLUSTER + """
+            thole doctor --node 1 | grep '^ok .*intel-ipsec-mb'
+            mount --bind /dev/null $(realpath /usr/lib/*/libIPSec_MB.so.?)
+            thole doctor --node 1 | grep 'apt install libipsec-mb'""")
 
     def test_every_port_has_its_driver(self):
         self.enter("""
@@ -370,9 +501,10 @@ class Packages(unittest.TestCase):
             mkdir -p /dev/net
             [ -c /dev/net/tun ] || mknod /dev/net/tun c 10 200
             sed 's/127.0.0.1/10.9.8.7/; s/^data = .*/data = tap/; $adurability = memory' \\
-                /etc/thole/cluster.ini >/tmp/tap.ini
+                /usr/share/thole/cluster.ini >/tmp/tap.ini
+            thole key new nodes node --output /tmp/cluster.keys
             thole start -c /tmp/tap.ini --node 1 --net tap:thole0 2>&1 |
-                sed '/^serving node 1/q'""")
+                sed '/^serving node 1/q' | grep ^serving""")
 
 
 class Script(harness.Case):

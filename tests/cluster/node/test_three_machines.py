@@ -1,6 +1,6 @@
 """Follows docs/operating/three-machines.md on hosts whose firewalls drop all new connections.
 
-Each host has an /etc and a /var/lib of its own. Shell functions stand in for apt, scp and
+Each host has the package's folders to itself. Shell functions stand in for apt, scp and
 systemctl. They use the shipped files, and run the services as users without rights.
 """
 import re
@@ -15,29 +15,37 @@ FIREWALL = """table inet filter { chain input { type filter hook input priority 
     iif lo accept; ct state established,related accept; }; }"""
 STAND_INS = r"""
 apt() {
-    mkdir /etc/thole /etc/tmpfiles.d
-    cp "$PACKAGE/cluster.ini" /etc/thole
+    mkdir /etc/thole /etc/tmpfiles.d /usr/share/thole /usr/libexec/thole
+    cp "$PACKAGE/cluster.ini" /usr/share/thole
+    cp "$PACKAGE/debian/check-node-keys" /usr/libexec/thole
+    sed s,@bindir@/,, "$PACKAGE/with-service-key.in" |
+        install /dev/stdin /var/lib/bin/with-service-key
     echo thole:x:7001:7001::/var/lib/thole:/bin/false >>/etc/passwd
     echo thole:x:7001: >>/etc/group
     install -d -m 750 /var/lib/thole  # Like a new disk, it belongs to root.
+    sh "$PACKAGE/debian/thole.postinst" configure
 }
 scp() { local to=${!#}; cp "${@:1:$#-1}" "$HOSTS/${to/:/}"; }
-setting() { cat "${units[@]}" | sed -n "s|%i|$N|; s|%d|$credentials|; s|@bindir@/||; s|^$1=||p"; }
+setting() { cat "${units[@]}" | sed -n "s|%i|$N|; s|@[a-z]*dir@/||; s|^$1=||p"; }
 systemctl() (
+    shopt -s nullglob
+    credentials=/var/lib/$3.credentials
     case $* in
-    daemon-reload) exit ;;
     "enable --now thole@$N") user=7001 units=("$PACKAGE/node.service.in") ;;
     "enable --now thole-metrics" | "enable --now thole-archive")
-        user=$((61184 + $(ls /etc/systemd/system | wc -l))) credentials=/var/lib/$3.credentials
+        user=$((61184 + $(ls /var/lib | wc -l)))
         units=("$PACKAGE/${3#thole-}.service.in" /etc/systemd/system/$3.service.d/*.conf)
-        credential=$(setting LoadCredential)
-        install -D -o $user -m 400 "${credential#*:}" "$credentials/${credential%:*}"
+        for credential in $(setting LoadCredential); do
+            [ ! -e "${credential#*:}" ] ||
+                install -D -o $user -m 400 "${credential#*:}" "$credentials/${credential%:*}"
+        done
         for state in $(setting StateDirectory); do install -d -o $user "/var/lib/$state"; done ;;
     *) exit 1 ;;
     esac
     cd /
     setpriv --reuid $user --regid $user --clear-groups env -i PATH="$PATH" $(setting Environment) \
-        sh -c "exec $(setting ExecStart)" >>/var/lib/journal 2>&1 &
+        CREDENTIALS_DIRECTORY=$credentials sh -c "exec $(setting ExecStart)" \
+        >>/var/lib/journal 2>&1 &
 )
 """
 SCRAPE = """import http.client
@@ -50,6 +58,8 @@ class ThreeMachines(harness.Case):
     def host(self, number):
         root = Path(self.path(f"10.0.0.{number}"))
         (root / "lib/bin").mkdir(parents=True)
+        for folder in "libexec", "run", "share":
+            (root / folder).mkdir()
         shutil.copy(harness.THOLE, root / "lib/bin")
         shutil.copytree("/etc/pam.d", root / "etc/pam.d")
         (root / "etc/passwd").write_text("root:x:0:0::/root:/bin/sh\n")
@@ -60,7 +70,8 @@ class ThreeMachines(harness.Case):
         self.net.do(place, ["nft", "-f", "-"], FIREWALL)
         return harness.Place([
             *place.prefix, *harness.OWN_MOUNTS, "sh", "-ec",
-            'mount --bind "$0/etc" /etc; mount --bind "$0/lib" /var/lib; cd /; exec "$@"', root,
+            'for folder in /etc /run /usr/libexec /usr/share /var/lib; do '
+            'mount --bind "$0/${folder##*/}" $folder; done; cd /var/lib; exec "$@"', root,
             "env", "-i", "PATH=/var/lib/bin:/usr/sbin:/usr/bin", f"N={number}",
             f"HOSTS={self.folder}", f"PACKAGE={harness.REPOSITORY}/engine/package"])
 
@@ -71,7 +82,7 @@ class ThreeMachines(harness.Case):
         self.addCleanup(self.net.close)
         shells = {self.host(number): STAND_INS for number in (1, 2, 3)}
         text = "".join(manual.recipes("operating/three-machines.md"))
-        text = text.replace("4GiB", "32MiB").replace("2GiB", "8MiB\nsegment = 1MiB")
+        text = text.replace("4GiB", "32MiB").replace("2GiB", "8MiB")
         _, *parts = re.split(r"(?m)^(each|first)# ", text)
         printed = []
         for prompt, command in zip(parts[::2], parts[1::2]):
@@ -79,7 +90,7 @@ class ThreeMachines(harness.Case):
                 done = harness.thole("-ec", shells[host] + command, program="bash", place=host)
                 self.assert_exit(done, 0)
                 printed.append(done.stdout)
-                shells[host] += command if command.startswith(("export ", "cd ")) else ""
+                shells[host] += command if command.startswith("export ") else ""
         self.assertEqual(printed.count("hello\n"), 3)
         samples = metrics.Samples(harness.wait_for(
             lambda: harness.thole("-c", SCRAPE, program=sys.executable,

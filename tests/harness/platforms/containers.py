@@ -17,7 +17,8 @@ from harness.platforms import debian_root
 from harness.platforms.debian_root import APART, run
 
 SETTINGS = {"USER", "WORKDIR", "ENV", "EXPOSE", "ENTRYPOINT"}
-APPLIED = {"command", "healthcheck", "volumes", "read_only", "cap_drop", "security_opt"}
+APPLIED = {"entrypoint", "command", "depends_on", "healthcheck", "volumes", "read_only", "cap_drop",
+           "security_opt"}
 # `ulimits` is not allowed, because an engine may lack the right to raise a limit.
 ONLY_FOR_ENGINES = {"image", "pull_policy", "restart", "profiles", "expose"}
 
@@ -106,18 +107,26 @@ class Compose:
             "setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups", "--no-new-privs",
             "--bounding-set=-all", "--pdeathsig=KILL"])
 
+    def prepare(self, name: str) -> list[str]:
+        """Run the services that this one waits for. Returns its entry point."""
+        service = self.services[name]
+        for other, wait in service.get("depends_on", {}).items():
+            assert wait == {"condition": "service_completed_successfully"}, wait
+            self.run(other, *self.services[other]["command"]).check_returncode()
+        return list(service.get("entrypoint", json.loads(self.image.settings["ENTRYPOINT"])))
+
     def run(self, name: str, *words: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         done: subprocess.CompletedProcess[str] = self.place(name).run(
-            *json.loads(self.image.settings["ENTRYPOINT"]), *words, input=stdin, text=True,
-            capture_output=True)
+            *self.prepare(name), *words, input=stdin, text=True, capture_output=True)
         return done
 
     def up(self) -> None:
+        awaited = {name for service in self.services.values()
+                   for name in service.get("depends_on", {})}
         for name, service in self.services.items():
-            if "profiles" not in service and name not in self.running:
+            if "profiles" not in service and name not in {*self.running, *awaited}:
                 self.running[name] = self.place(name).popen(
-                    *json.loads(self.image.settings["ENTRYPOINT"]), *service["command"], text=True,
-                    stdin=subprocess.DEVNULL)
+                    *self.prepare(name), *service["command"], text=True, stdin=subprocess.DEVNULL)
 
     def stop(self, name: str, number: int) -> int:
         """Send a signal to process 1, and return its exit code."""
