@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/min_max.h"
+#include "engine/seal/crypto.h"
 
 int port_keys_set(struct nic **nic,
                   const struct seal_keys *keys,
@@ -63,4 +64,17 @@ const char *port_keys_mode(const struct nic *nic)
         return "plain";
     }
     return seal_facts(nic).encrypts ? "encrypted" : "authenticated";
+}
+
+struct aes_survey port_keys_survey_aes(void)
+{
+    struct aes_survey found = {.package = bulk_aes_package()};
+    struct sodium sodium;
+    struct fault ignored = {0}; /* port_keys_load() reports it. */
+    if (crypto_load(&sodium, &ignored) == 0) {
+        found.has_aes = sodium.has_aes;
+        found.has_bulk_aes = sodium.bulk.expand != nullptr;
+        crypto_unload(&sodium);
+    }
+    return found;
 }

@@ -37,4 +37,13 @@ uint64_t port_keys_deadline_ns(const struct nic *nic, uint64_t now_ns, uint64_t 
 /* What the port does with the frames that it sends: "plain", "authenticated" or "encrypted". */
 const char *port_keys_mode(const struct nic *nic);
 
+struct aes_survey {
+    bool has_aes;        /* libsodium loads, and has AES on this CPU. */
+    bool has_bulk_aes;   /* intel-ipsec-mb loads too. */
+    const char *package; /* bulk_aes_package() */
+};
+
+/* What would compute the AES of a port with keys. */
+struct aes_survey port_keys_survey_aes(void);
+
 #endif

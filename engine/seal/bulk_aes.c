@@ -43,3 +43,8 @@ struct bulk_aes bulk_aes_load(void)
     }
     return found;
 }
+
+const char *bulk_aes_package(void)
+{
+    return IMB_VERSION_NUM < 0x20000 ? "libipsec-mb1" : "libipsec-mb2";
+}

@@ -36,4 +36,7 @@ struct bulk_aes {
  * installed version is that of the build. */
 struct bulk_aes bulk_aes_load(void);
 
+/* The Debian package of the library that this build loads, or nullptr if it loads none. */
+const char *bulk_aes_package(void);
+
 #endif

@@ -5,3 +5,8 @@ struct bulk_aes bulk_aes_load(void)
 {
     return (struct bulk_aes){0};
 }
+
+const char *bulk_aes_package(void)
+{
+    return nullptr;
+}

@@ -10,6 +10,7 @@
 
 #include "engine/base/fault.h"
 #include "engine/config/config.h"
+#include "engine/keys/port_keys.h"
 #include "engine/node/idle.h"
 #include "engine/os/host.h"
 #include "net/kernel/survey.h"
@@ -123,6 +124,7 @@ struct doctor_facts {
 
     struct fault keys; /* Why a start refuses the key file. */
     bool accepts_plain;
+    struct aes_survey aes; /* Zeros if keys are off. */
 };
 
 /* Whether the node seems to run. */

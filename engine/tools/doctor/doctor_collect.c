@@ -285,5 +285,8 @@ void doctor_collect(const struct doctor_plan *plan, struct doctor_facts *facts)
     host_cpu_read(&facts->host_cpu, facts->cpu);
     collect_net(facts);
     collect_keys(facts);
+    if (plan->config == nullptr || plan->keys != nullptr) {
+        facts->aes = port_keys_survey_aes();
+    }
     check_protection(facts);
 }

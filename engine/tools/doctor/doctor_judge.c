@@ -380,6 +380,27 @@ static void judge_keys(const struct doctor_facts *facts, struct doctor_rows *row
     }
 }
 
+static void judge_bulk_aes(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    const char *required = "intel-ipsec-mb, without which a bulk writer loses much of its rate";
+    if (!facts->aes.has_aes || facts->host.is_arm) {
+        return;
+    }
+    if (facts->aes.has_bulk_aes) {
+        doctor_add(rows, "encryption", DOCTOR_OK, required, "AES-GCM by intel-ipsec-mb");
+    } else if (facts->aes.package != nullptr) {
+        doctor_remedy(doctor_add(rows, "encryption", DOCTOR_WARNING, required,
+                                 "intel-ipsec-mb is missing, or is not the version that thole "
+                                 "was built with"),
+                      "sudo apt install %s", facts->aes.package);
+    } else {
+        doctor_remedy(doctor_add(rows, "encryption", DOCTOR_WARNING, required,
+                                 "thole was built without intel-ipsec-mb: install it, and build "
+                                 "again in a new folder"),
+                      "sudo apt install libipsec-mb-dev");
+    }
+}
+
 void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     *rows = (struct doctor_rows){0};
@@ -399,6 +420,7 @@ void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows)
                    "memory: the log is lost when the process ends");
     }
     judge_keys(facts, rows);
+    judge_bulk_aes(facts, rows);
     doctor_judge_net(facts, rows);
     for (uint32_t i = 0; i < rows->count; i++) {
         rows->counts[rows->rows[i].severity]++;

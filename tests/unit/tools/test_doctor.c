@@ -329,6 +329,21 @@ static void memory_and_kernel_are_judged(void **state)
     assert_string_equal(row_of("io_uring")->current, "it is so");
 }
 
+static void missing_intel_ipsec_mb_is_a_warning_where_it_would_help(void **state)
+{
+    (void)state;
+    sound();
+    assert_false(has_row("encryption"));
+    facts.aes.has_aes = true;
+    expect("encryption", DOCTOR_WARNING, "sudo apt install libipsec-mb-dev");
+    facts.aes.package = "libipsec-mb1";
+    expect("encryption", DOCTOR_WARNING, "sudo apt install libipsec-mb1");
+    facts.aes.has_bulk_aes = true;
+    expect("encryption", DOCTOR_OK, "");
+    facts.host.is_arm = true;
+    assert_false(has_row("encryption"));
+}
+
 static void filesystems_are_judged_by_name(void **state)
 {
     (void)state;
@@ -646,6 +661,7 @@ int main(void)
         cmocka_unit_test(clocks_are_judged),
         cmocka_unit_test(arm_gets_no_warning_about_its_own_clock),
         cmocka_unit_test(memory_and_kernel_are_judged),
+        cmocka_unit_test(missing_intel_ipsec_mb_is_a_warning_where_it_would_help),
         cmocka_unit_test(filesystems_are_judged_by_name),
         cmocka_unit_test(folder_of_the_log_is_judged),
         cmocka_unit_test(contents_of_a_device_are_judged),
