@@ -27,6 +27,7 @@ static void sound(void)
                 .spec_text = "udp",
                 .spec = {.kind = NIC_UDP},
                 .self = {.ipv4 = 0x7f000001, .port = 7001},
+                .keys = "cluster.keys",
             },
         .host =
             {
