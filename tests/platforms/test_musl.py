@@ -49,7 +49,7 @@ class Musl(cluster.Light):
         library = self.build_library(folder)
         (folder / "memset.c").write_text(MEMSET_CHECKED)
         (library / "libisal.so.2").symlink_to(f"/usr/lib/{TRIPLET}/libisal.so.2")
-        made, _ = self.healthy()
+        made, _ = self.healthy(keys=None)  # Debian has no libsodium for musl.
         for kind in "so", "a":
             program = folder / f"example-{kind}"
             output(COMPILER, REPOSITORY / "engine/examples/example.c", folder / "memset.c",
