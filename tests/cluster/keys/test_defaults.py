@@ -58,6 +58,7 @@ class Stored(Case):
         off = keys.environment("None")
         self.assert_exit(thole("format", "-c", made.path, "--node", "1", env=off), 0)
         made[1].start(env=off)
+        self.assertIn("keys are off", made[1].said())
         made.append([b"a"], env=off)
         made[1].kill()
         log = pathlib.Path(made[1].data, "log")

@@ -13,8 +13,7 @@ RECORDS = [bytes([number]) * (256 if number % 2 else 5000) for number in range(2
 @harness.part("key_cost")
 class Cost(cluster.Light):
     def count_handshakes(self, lines):
-        made = self.cluster()
-        keys.configure(made, lines)
+        made = self.cluster(keys=lines)
         made.format()
         made.start()
         made.wait_healthy()
@@ -35,13 +34,13 @@ class Cost(cluster.Light):
         self.assertLess(added["sessions_made"], len(RECORDS) / 10)  # Each command needs three.
 
     def test_authenticated_commits_need_no_handshakes(self):
-        self.count_handshakes(keys.ALL + ["encrypt off"])
+        self.count_handshakes(keys.UNENCRYPTED)
 
     def test_encrypted_commits_need_no_handshakes(self):
-        self.count_handshakes(keys.ALL + ["encrypt"])
+        self.count_handshakes(keys.ALL)
 
     def test_a_failover_with_keys_loses_no_record(self):
-        path = keys.write(self.path("keys"), keys.ALL + ["encrypt"])
+        path = keys.write(self.path("keys"), keys.ALL)
         done = thole("bench", "failover", "--json", "--repeat", "2", "--at", "50ms", "--rate",
                      "100", "--log-size", "16MiB", "--election", "500ms-900ms", "--idle", "block",
                      env=keys.environment(path), cwd=self.folder)

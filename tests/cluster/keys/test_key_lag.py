@@ -5,9 +5,8 @@ from harness import keys, thole
 
 class Lag(keys.Case):
     def test_errors_name_the_key_if_only_the_leader_lacks_it(self):
-        made = self.cluster()
         new = keys.line("new", "writer")
-        keys.configure(made, [*keys.ALL, new])
+        made = self.cluster(keys=[*keys.ALL, new])
         made.format()
         made[1].start(env=keys.environment(keys.write(self.path("old.keys"), keys.ALL)))
         made[2].start()

@@ -118,9 +118,13 @@ class Changes(keys.Case):
         made.wait(holds, f"check warns of {words}")
 
     def test_keys_are_turned_on_and_rotated_under_load_with_nothing_lost(self):
-        made, _ = self.healthy()
-        path = keys.configure(made, ALL + PLAIN)
+        made = self.cluster(keys=())
+        for node in made.nodes:
+            self.assert_exit(thole("format", "-c", made.plain_path, "--node", str(node.number)), 0)
+            node.start(env=keys.environment("none"))
+        made.wait_healthy()
         stream = Stream(self, "append", "-c", made.path)
+        path = keys.write(made.keys_path, ALL + PLAIN)
         sent = []
 
         def load():
@@ -159,7 +163,7 @@ class Changes(keys.Case):
         own = keys.write(self.path("own.keys"), ALL)
         made[3].stop()
         made[3].start(env=keys.environment(own))
-        for lines, mode in [([UNKNOWN], 0o600), (ALL + ["encrypt", "x"], 0o600),
+        for lines, mode in [([UNKNOWN], 0o600), (ALL + ["encrypt off", "x"], 0o600),
                             (ALL + [UNKNOWN], 0o644)]:
             self.reload(made, own, lines, [made[3]], "keeps its keys", mode=mode)
             self.check(made, "refused by node 3")
@@ -228,12 +232,8 @@ class Secrets(keys.Case):
 
 @harness.part("network")
 class Ports(EthernetCase):
-    def test_nodes_on_a_dpdk_port_seal_their_frames_or_say_that_they_lack_keys(self):
+    def test_nodes_on_a_dpdk_port_seal_their_frames(self):
         made = self.rigged()
-        made[1].start("--net", "af_packet:eth0")
-        self.assertIn("keys are off", made[1].said())
-        made[1].stop()
-        keys.configure(made, ALL + ["encrypt"])
         for node in made.nodes:
             node.start("--net", "af_packet:eth0")
         made.wait_healthy()
