@@ -62,7 +62,7 @@ class Network(EthernetCase):
         self.assertNotIn("sudo", done.stderr)
         path = keys.write(self.path("keys"), keys.ALL, mode=0)
         done = thole("metrics", "-c", made.path, place=service, env=keys.environment(path))
-        self.assert_exit(done, 2, "Give the metrics service a key")
+        self.assert_exit(done, 2, "thole key add metrics reader")
         self.assertNotRegex(done.stderr, "chown|Kubernetes")
         os.chown(path, 0, 7001)
         os.chmod(path, 0o644)
