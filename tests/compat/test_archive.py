@@ -1,10 +1,11 @@
 """An archive that the archivers of version 0.9.0 and of today take turns to write."""
 import harness
+import named_keys
 import released
 from harness import archive, thole
 
 
-class Turns(archive.Case):
+class Turns(named_keys.Case, archive.Case):
     def setUp(self):
         super().setUp()
         self.old = released.V0_9_0.build().thole

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import harness
 import released
+from harness import keys
 
 LIBRARY = Path(harness.BUILD, released.LIBRARY)
 # The file_copy.c of 0.9.0 calls thole_compat.h, so today's is built with the release's header.
@@ -26,6 +27,9 @@ FILES = (
     "client/lock", "client/manual", "client/positions", "client/readers", "client/reads",
     "client/records", "client/sessions", "client/times", "python/cancel", "python/interrupts",
     "python/outcomes", "python/python", "python/submit")
+
+# Their clients have a configuration in another folder than the key file that `format` creates.
+FILES_WITH_KEY_VARIABLE = ("client/causes", "client/group_count", "python/cancel")
 
 EXCEPTED_FILES = {
     "client/go_and_java": "It needs the JNI library of the release's own build.",
@@ -152,8 +156,11 @@ class Clients(Case):
         excepted = set(EXCEPTED_CASES.get(self.name, ()))
         self.assertLess(excepted, cases)
         print(f"{len(cases - excepted)} of {len(cases)} cases")
+        variables = {}
+        if self.name in FILES_WITH_KEY_VARIABLE:
+            variables["THOLE_KEYS"] = keys.write(self.path("cluster.keys"), keys.ALL)
         self.call(sys.executable, file, harness.THOLE, *sorted(cases - excepted),
-                  cwd=self.build_folder())
+                  cwd=self.build_folder(), **variables)
 
 
 class Files(Case):

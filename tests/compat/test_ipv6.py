@@ -3,6 +3,7 @@ import asyncio
 import threading
 
 import harness
+import named_keys
 import released
 from harness import changing, ipv6, thole
 from harness.changing import WAIT
@@ -24,7 +25,7 @@ class Translator(asyncio.DatagramProtocol):
 
 
 @released.each_program
-class Released(ipv6.Case):
+class Released(named_keys.Case, ipv6.Case):
     def setUp(self):
         self.old = self.release.build().thole
 

@@ -4,8 +4,9 @@ import os
 import pathlib
 
 import harness
+import named_keys
 import released
-from harness import cluster, keys, records
+from harness import cluster, records
 from harness.library import thole
 
 MIB = 2**20
@@ -22,7 +23,7 @@ def real_files():
 
 
 @released.each_program
-class Together(cluster.Light):
+class Together(named_keys.Case, cluster.Light):
     def test_nodes_and_clients_of_both_versions_share_large_batches_whoever_leads(self):
         old = self.release.build().thole
         made = self.cluster(size="32MiB")
@@ -67,7 +68,6 @@ class Together(cluster.Light):
 
     def test_files_come_back_after_kills_of_both_versions_and_a_restore(self):
         made = self.cluster(**SHAPE)
-        keys.configure(made, keys.ALL)
         made[1].program = made[2].program = self.release.build().thole
         made.format()
         made.start()
@@ -81,7 +81,6 @@ class Together(cluster.Light):
         self.assert_exit(harness.thole("backup", "-c", made.path, "--output", self.path("set")), 0)
         new = records.renamed(self.cluster(**SHAPE))
         new.write_group_files(new.path)
-        keys.configure(new, keys.ALL)
         self.assert_exit(harness.thole("restore", "-c", new.path, self.path("set")), 0)
         new.start()
         self.assert_files(new, firsts, files)

@@ -12,8 +12,9 @@ import shlex
 import shutil
 
 import harness
+import named_keys
 import released
-from harness import cluster, history, keys, load, records, thole
+from harness import cluster, history, load, records, thole
 from harness.cluster import Cluster, Group, Node
 from harness.options import SEED
 
@@ -34,7 +35,7 @@ def recipe(page: str, heading: str) -> list[str]:
     return lines
 
 
-class Life(cluster.Light):
+class Life(named_keys.Case, cluster.Light):
     def follow(self, lines: list[str], node: Node) -> None:
         """Type commands on the machine of a node."""
         for line in lines:
@@ -93,7 +94,6 @@ class Life(cluster.Light):
     def restore(self, made: Cluster, command: str) -> Cluster:
         new: Cluster = records.renamed(self.cluster(groups=2, size=LARGE, storage=STORAGE))
         new.write_group_files(new.path)
-        keys.configure(new, keys.ALL)
         shutil.copy(new.path, os.path.join(new.folder, "new.ini"))
         for file in pathlib.Path(made.folder).glob("*.bak.*"):
             shutil.copy(file, new.folder)
@@ -105,7 +105,6 @@ class Life(cluster.Light):
     def test_no_record_is_lost_from_an_upgrade_to_a_restore(self) -> None:
         old = released.V0_9_0.build().thole
         made = self.cluster(groups=2, size=SMALL, storage=STORAGE)
-        keys.configure(made, keys.ALL)
         for node in made.nodes:
             node.program = old
         made.format()

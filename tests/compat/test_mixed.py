@@ -4,6 +4,7 @@ import os
 import pathlib
 
 import harness
+import named_keys
 import released
 from harness import changing, cluster, crowded, keys, library, metrics, thole
 from harness.early import Holding
@@ -12,7 +13,7 @@ from harness.records import Stream, renamed
 BATCH = [letter * 3000 for letter in (b"a", b"b", b"c")]
 
 
-class Mixed(harness.Case):
+class Mixed(named_keys.Case):
     """`self.old` is the program of `release`."""
 
     def setUp(self):
@@ -95,16 +96,70 @@ class Early(Mixed, Holding):
 @released.each_program
 class Keys(Mixed, keys.Case):
     def test_its_client_without_a_key_has_the_role_of_plain_frames(self):
-        made = self.keyed(keys.ALL + ["encrypt", "accept plain writer"])
-        made.append([b"a"], path=made.plain_path, program=self.old)
-        self.reload(made, self.keys, keys.ALL + ["encrypt", "accept plain reader"])
-        self.assertEqual(made.read(path=made.plain_path, program=self.old), [b"a"])
-        made.append([b"b"], "--timeout", "2s", path=made.plain_path, program=self.old, code=6)
-        self.assertEqual(made.read(), [b"a"])
+        made = self.cluster(keys=())  # No setting names the key file, so only today finds it.
+        keys.write(made.keys_path, keys.ALL + ["accept plain writer"])
+        made.format()
+        made.start()
+        made.wait_healthy()
+        made.append([b"a"], program=self.old)
+        self.reload(made, made.keys_path, keys.ALL + ["accept plain reader"])
+        self.assertEqual(made.read(program=self.old), [b"a"])
+        made.append([b"b"], "--timeout", "2s", program=self.old, code=6)
+        made.append([b"c"])
+        self.assertEqual(made.read(), [b"a", b"c"])
+
+    def test_a_program_of_today_encrypts_its_frames_with_one_of_the_release(self):
+        made = self.cluster(2)
+        made[1].program = self.old
+        made.format()
+        for node in made.nodes:
+            node.start("--pcap", f"{node.data}.pcapng")
+        records = {}
+        for leader in made.nodes:
+            self.lead(made, leader.number)
+            for program in self.old, None:
+                record = records[leader.program, program] = b"record number %d" % len(records)
+                offset, = made.append([record], program=program)
+                self.assertEqual(made.read("--from", offset, "--node", leader.number,
+                                           program=program), [record])
+        made.stop()
+        for node, readable in (made[1], [(self.old, self.old)]), (made[2], []):
+            capture = pathlib.Path(f"{node.data}.pcapng").read_bytes()
+            self.assertEqual([pair for pair in records if records[pair] in capture], readable)
+
+    def test_its_programs_serve_and_use_a_cluster_that_init_has_written(self):
+        def today(*words):
+            self.assert_exit(thole(*words, cwd=made.folder), 0)
+
+        made = self.cluster(1, groups=1, keys=())
+        os.remove(made.path)
+        today("init", "--size", "8MiB", made[1].address)
+        made.format()
+        made[1].program = self.old
+        made.start()
+        made.wait_healthy()
+        today("key", "add", "billing", "writer")
+        made.wait(lambda: "2 keys" in made[1].said(), "the node has the new key")
+        billing = keys.environment(os.path.join(made.folder, "billing.keys"))
+        for program in self.old, None:
+            made.append([b"a"], program=program, env=billing)
+        self.assertEqual(made.read(program=self.old), [b"a"] * 2)
+
+    def test_its_node_serves_a_log_with_the_default_keys_once_a_setting_names_them(self):
+        made = self.cluster(1, keys=())
+        made.format()  # On loopback, this creates the key file.
+        made.start()
+        made.append([b"a"])
+        made.stop()
+        made[1].program = self.old
+        self.assert_exit(thole("start", "-c", made.path, "--node", "1", program=self.old), 2,
+                         "`keys`")
+        named_keys.name_keys(made).start()
+        made.append([b"b"], program=self.old)
+        self.assertEqual(made.read(), [b"a", b"b"])
 
     def test_a_log_with_keys_can_return_to_its_release_and_requires_them(self):
-        made = self.cluster(1)
-        keys.configure(made, keys.ALL + ["encrypt"])
+        made = self.cluster(1, keys=keys.ALL + ["encrypt"])
         made[1].program = self.old
         made.format()
         for count, program in enumerate([self.old, None, self.old, None], 1):

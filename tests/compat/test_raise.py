@@ -8,6 +8,7 @@ import pty
 import shutil
 
 import harness
+import named_keys
 import released
 from harness import changing, cluster, keys, thole
 from stored import LARGE_LINE, Stored, payload
@@ -29,8 +30,9 @@ class Low(Stored):
         source = source or self.folder
         count = sum(os.path.isdir(os.path.join(source, f"n{number}")) for number in range(1, 5))
         made = changing.Cluster(count, storage={**self.storage, **storage}, groups=1,
-                                flags=["--idle", "block"])
+                                flags=["--idle", "block"], keys=keys.ALL)
         self.addCleanup(made.close)
+        named_keys.name_keys(made)
         for node in made.nodes:
             node.program = program
             shutil.copytree(os.path.join(source, f"n{node.number}"), node.data)
@@ -287,7 +289,7 @@ class LostUnderOldLeader(Filled):
 
 
 @harness.part("compat")
-class Groups(cluster.Light):
+class Groups(named_keys.Case, cluster.Light):
     def test_groups_differ_in_their_levels_only_until_this_version_leads(self):
         def levels_differ():
             return '"group_levels_differ"' in thole("status", "-c", made.path, "--json").stdout
@@ -296,7 +298,7 @@ class Groups(cluster.Light):
         storage = released.KEYED_STORAGE
         made = self.cluster(1, size=storage["size"], segment=storage["segment"], groups=2,
                             storage=f"retention_age = {storage['retention_age']}\n")
-        shutil.copy(os.path.join(kept, "cluster.keys"), keys.configure(made, []))
+        shutil.copy(os.path.join(kept, "cluster.keys"), made.keys_path)
         shutil.copytree(os.path.join(kept, "n1"), made[1].data)
         made[1].program = released.V0_9_0.build().thole
         made.start()

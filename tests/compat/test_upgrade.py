@@ -6,6 +6,7 @@ in a source archive or a shallow clone, the tests are skipped.
 """
 import json
 import os
+import pathlib
 import re
 import shlex
 import shutil
@@ -13,10 +14,12 @@ import subprocess
 import sys
 
 import harness
+import named_keys
 import released
 from harness import HERE, cluster, faults, history, keys, load
 from harness.disks.logfile import LogFile, dump
 from harness.metrics import Samples
+from harness.records import Stream
 from stored import payload
 
 thole = harness.thole
@@ -27,7 +30,7 @@ LINE_BYTES = 1000
 RING = {"size": "40MiB", "storage": "retention = 16MiB\n"}
 
 
-class Versions(faults.FaultCase):
+class Versions(named_keys.Case, faults.FaultCase):
     """Nodes of `release` and of today. `self.old` and `self.new` are their programs."""
 
     def setUp(self):
@@ -36,14 +39,13 @@ class Versions(faults.FaultCase):
         self.old = self.release.build().thole
         self.new = harness.THOLE
         self.besides = history.History()
+        self.new_environment = None  # Of today's nodes, after change().
 
-    def make(self, programs, key_lines=(), **more):
+    def make(self, programs, raft=cluster.HASTY, **more):
         """A cluster whose nodes run these programs; none is started."""
-        self.made = self.cluster(raft=cluster.HASTY, **more)
+        self.made = self.cluster(raft=raft, **more)
         for node, program in zip(self.made.nodes, programs):
             node.program = program
-        if key_lines:
-            keys.configure(self.made, key_lines)
         self.made.format()
         return self.made
 
@@ -87,19 +89,28 @@ class Versions(faults.FaultCase):
             client.kill()
 
     def change(self, number, program):
-        """Stop a node and start it with a program."""
+        """Stop a node and start it with a program. The other two serve all clients meanwhile."""
         node = self.made[number]
         self.assertEqual(node.stop(), 0, node.said())
+        self.load.wait_progress()
         node.program = program
-        node.start()
+        node.start(env=self.new_environment if program == self.new else None)
+        self.say(f"node {number} runs {'today' if program == self.new else self.release.version}")
 
     def agree(self):
-        """Both versions find the cluster healthy, and name the same leader."""
-        def look():
-            return {self.ask(program) for program in (self.old, self.new)}
-        harness.wait_for(lambda: len(look()) == 1 and None not in look(),
-                         "both versions find the cluster healthy",
-                         lambda: f"they say {look()}\n{self.made.describe()}")
+        """Both versions find the cluster healthy, with only the expected warnings, and name the
+        same leader."""
+        programs = self.old, self.new
+
+        def holds():
+            leaders = {self.ask(program) for program in programs}
+            return len(leaders) == 1 and None not in leaders and all(
+                self.findings(program) == self.expected_warnings(program) for program in programs)
+
+        def describe():
+            return "".join(f"{program} says {self.ask(program)} and finds {self.findings(program)}"
+                           f"\n" for program in programs) + self.made.describe()
+        harness.wait_for(holds, "both versions find the cluster healthy", describe)
 
     def ask(self, program):
         """Who leads a healthy cluster; None: it is not."""
@@ -109,6 +120,27 @@ class Versions(faults.FaultCase):
         if thole("status", *path, program=program).returncode != 0:
             return None
         return thole("leader", "show", *path, program=program).stdout
+
+    def findings(self, program):
+        """Their names, but for the one that the test causes by choosing leaders."""
+        done = thole("status", "-c", self.made.path, "--json", program=program)
+        return {one["name"] for one in json.loads(done.stdout)["findings"]} - {"leaders_uneven"}
+
+    def expected_warnings(self, program):
+        """What the `check` of a program says of the key file."""
+        if not os.path.exists(self.made.keys_path):
+            return set()
+        lines = pathlib.Path(self.made.keys_path).read_text("ascii").splitlines()
+        running = {node.program for node in self.made.nodes}
+        warnings = set()
+        if "accept plain node" in lines and self.new in running:
+            warnings.add("plain_accepted")
+        # Old nodes lack a file that no setting names. Old commands compare the nodes' own wishes
+        # for encryption.
+        if len(running) > 1 and ("send plain" in lines or
+                                 program == self.old and "encrypt" not in lines):
+            warnings.add("keys_differ")
+        return warnings
 
     def lead(self, number):
         """Let a node lead, by a command of either version."""
@@ -154,9 +186,11 @@ class Versions(faults.FaultCase):
 class FirstLevel(Versions):
     release = released.V0_9_0
 
-    def test_a_cluster_at_level_1_is_upgraded_and_taken_back_one_node_at_a_time(self):
+    def test_a_cluster_at_level_1_is_upgraded_and_taken_back_with_keys_turned_off(self):
+        """Only today's nodes get the variable, and no file changes."""
+        self.new_environment = keys.environment("none")
         stored = self.release.unpack(self.addCleanup, level=1)
-        made = self.made = self.cluster(raft=cluster.HASTY, groups=1, **RING,
+        made = self.made = self.cluster(raft=cluster.HASTY, groups=1, keys=(), **RING,
                                         segment=released.STORAGE["segment"])
         for node in made.nodes:
             node.program = self.old
@@ -175,12 +209,54 @@ class FirstLevel(Versions):
 
 @released.each_program
 class Upgrade(Versions):
-    def test_a_cluster_is_upgraded_and_taken_back_one_node_at_a_time(self):
-        made = self.serve([self.old] * 3, **RING)
+    def send_modes(self):
+        done = thole("net", "stat", "-c", self.made.path, "--json")
+        return {node.get("facts", {}).get("keys.send") for node in self.object_of(done)["nodes"]}
+
+    def turn_keys_on(self, key):
+        """Take nodes of today through the two last passes. Only the clients of the release's
+        library restart, because they need the setting."""
+        made = self.made
+        term = made.wait_healthy()["nodes"][0]["term"]
+        named_keys.name_keys(made)
+        for client in self.load.clients:
+            if client.program == self.old or client.program.endswith("client-old"):
+                client.kill()
+        for lines in [key, "accept plain node"], [key]:
+            self.load.wait_progress(2 * load.LINES_UNDER_WAY_MAX)
+            keys.write(made.keys_path, lines)
+            made.wait(lambda: self.send_modes() == {"encrypted"}, "all nodes use their keys")
+            self.agree()
+        self.load.wait_progress(2 * load.LINES_UNDER_WAY_MAX)
+        self.assertEqual({node["term"] for node in made.wait_healthy()["nodes"]}, {term})
+        self.assert_exit(thole("read", "-c", made.plain_path), 6)
+
+    def put(self, stream):
+        """Append one record through a command that keeps running."""
+        number = len(stream.lines)
+        append = history.Append("stream", number, b"stream %d" % number, load.now())
+        self.besides.appends.append(append)
+        stream.put(append.payload)
+        stream.wait_lines(number + 1)
+        append.acknowledge(int(stream.lines[number]), load.now())
+
+    def test_a_cluster_without_keys_is_upgraded_and_taken_back_and_then_gets_keys(self):
+        made = self.serve([self.old] * 3, raft=cluster.STEADY, keys=(), **RING)
         for part in range(10):
             self.write(f"fill{part}", 2000)
+        older_than_the_keys = Stream(self, "append", "-c", made.path, "--timeout", "600s")
+        self.put(older_than_the_keys)
+        key = thole("key", "new", "nodes", "node", program=self.old).stdout.strip()
+        keys.write(made.keys_path, [key, *keys.PLAIN])
         self.upgrade_and_take_back()
         self.assertGreater(min(node["log_start_offset"] for node in made.status()["nodes"]), 0)
+        for node in made.nodes:
+            self.change(node.number, self.new)
+            self.agree()
+        self.turn_keys_on(key)
+        self.put(older_than_the_keys)
+        self.change(1, self.old)  # The setting is its way back.
+        self.agree()
         self.finish()
 
     def test_a_node_catches_up_from_leaders_of_the_other_version(self):
@@ -196,17 +272,16 @@ class Upgrade(Versions):
             self.agree()
         self.finish()
 
-    def test_nodes_and_clients_of_both_versions_share_groups_with_keys_and_an_age(self):
-        for mode in ([], ["encrypt"]):
-            self.serve([self.old, self.new, self.old], key_lines=keys.ALL + mode, groups=2,
-                       size=RING["size"], storage=RING["storage"] + "retention_age = 7d\n")
-            for number, program in ((1, self.new), (2, self.old)):
-                self.change(number, program)
-                self.change_clients()
-                self.lead(number)
-                self.agree()
-                self.load.wait_progress()
-            self.finish()
+    def test_a_cluster_with_keys_groups_and_an_age_is_upgraded_and_taken_back(self):
+        self.serve([self.old] * 3, groups=2, size=RING["size"],
+                   storage=RING["storage"] + "retention_age = 7d\n")
+        self.upgrade_and_take_back()
+        self.finish()
+
+    def test_a_cluster_that_encrypts_is_upgraded_and_taken_back(self):
+        self.serve([self.old] * 3, keys=keys.ALL + ["encrypt"], **RING)
+        self.upgrade_and_take_back()
+        self.finish()
 
 
 @released.each_program
