@@ -33,6 +33,7 @@ configure() {
 configure 00000000000000a1 3 n >cluster.ini
 configure 00000000000000a1 4 n >four.ini
 configure 00000000000000a2 3 new >new.ini
+thole key new nodes node --output cluster.keys
 start() { thole start -c ${2:-cluster.ini} --node $1 --idle block & echo $! >pid$1; }
 stop() { for n; do kill $(cat pid$n); wait $(cat pid$n); done; }
 cluster() {
@@ -54,6 +55,7 @@ judges() { "$@" >verdict || { test $? = 1 && test -s verdict; }; }
 BEFORE = {
     "format|config": "",
     "init": "rm -f cluster.ini cluster.keys",
+    "key new": "rm cluster.keys",
     "start|doctor|floor serve|key forget": "thole format -c cluster.ini --node 1",
     "append": "cluster",
     "sessions": "cluster; thole append -c cluster.ini --session orders <orders.txt",

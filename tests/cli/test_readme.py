@@ -13,6 +13,23 @@ import harness
 from harness import REPOSITORY, Case
 
 PAGES = ["README.md", os.path.join("docs", "start.md")]
+PROGRAM_OF_0_9_0 = """
+import thole
+
+with thole.Client("cluster.ini") as log:
+    log.append(b"hello from Python")
+    for record in log.read(linearizable=True):
+        print(record.offset, record.data.decode())
+"""
+COMMANDS_OF_0_9_0 = r"""
+ninja -C build
+printf '[cluster]\nid = 1\n[node 1]\naddress = 127.0.0.1:7001\ndata = hello-log\n' > cluster.ini
+build/thole format --node 1
+build/thole start --node 1 &
+export LD_LIBRARY_PATH=build/engine/client PYTHONPATH=engine/python
+python3 hello.py
+kill $!
+"""
 
 
 def blocks(kind, pages=PAGES):
@@ -70,16 +87,25 @@ class Readme(Case):
 
     def run_hello(self, page, name, kind):
         """Save the first program of a page, and run the page's commands for it."""
+        return self.run_program(name, blocks(kind, [page])[0], script_with(name, [page]))
+
+    def run_program(self, name, program, script):
         os.symlink(os.path.dirname(harness.THOLE), self.path("build"))
         os.symlink(os.path.join(REPOSITORY, "engine"), self.path("engine"))
-        pathlib.Path(self.path(name)).write_text(blocks(kind, [page])[0], encoding="utf-8")
-        script = script_with(name, [page]).replace("ninja -C build", "unset THOLE_LIBRARY")
+        pathlib.Path(self.path(name)).write_text(program, encoding="utf-8")
+        script = script.replace("ninja -C build", "unset THOLE_LIBRARY")
         script = script.replace("7001", str(harness.free_ports(1)[0]))
         script = script.replace("-log", r"-log\n[storage]\nsize = 8MiB")
         return self.run_script(script).splitlines()[-1]
 
     def test_the_program_appends_and_reads(self):
         self.assertEqual(self.run_hello("README.md", "hello.py", "python"), "0 hello from Python")
+
+    @harness.part("commands")
+    def test_the_example_of_0_9_0_runs_with_keys_that_it_does_not_name(self):
+        self.assertEqual(self.run_program("hello.py", PROGRAM_OF_0_9_0, COMMANDS_OF_0_9_0),
+                         "0 hello from Python")
+        self.assertEqual(os.stat(self.path("cluster.keys")).st_mode & 0o777, 0o600)
 
     def test_the_first_program_of_the_library_page_appends(self):
         self.assertEqual(self.run_hello("docs/coding/library.md", "hello.c", "c"),
