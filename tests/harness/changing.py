@@ -6,7 +6,7 @@ import threading
 import types
 
 import harness
-from harness import cluster, history, load, network, thole
+from harness import cluster, history, key_files, load, network, thole
 from harness.records import Stream
 
 STEADY, HASTY = (dict(line.split(" = ") for line in text.splitlines())
@@ -39,7 +39,7 @@ class Cluster(cluster.Cluster):
     node_keys = ""  # Further lines of each [node N].
 
     def __init__(self, count=3, storage=None, raft=None, flags=(), groups=harness.GROUPS, net=None,
-                 keys=cluster.KEYS):
+                 keys=key_files.ALL):
         super().__init__(count=0, groups=groups, net=net, keys=keys)
         self.net = net
         self.settings = {"storage": {**SETTINGS["storage"], **(storage or {})},

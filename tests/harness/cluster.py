@@ -19,7 +19,6 @@ from harness.ports import GROUP_STEP
 
 CLUSTER_ID = "9f3c0a4e5b6d7788"
 PORT = 7001  # Of every node that has a namespace of its own.
-KEYS = key_files.ALL  # The lines of the key file, unless a test names others.
 
 # The [raft] keys of a cluster. With STEADY a busy host does not change the leader. HASTY has the
 # program's defaults: for cases that tolerate an election at any time, or that need many.
@@ -225,7 +224,7 @@ class Cluster(Log):
 
     def __init__(self, count=3, durability="dsync", extra="", storage="",
                  size="32MiB", segment="1MiB", net=None, data=None, raft=STEADY, groups=GROUPS,
-                 keys=KEYS):
+                 keys=key_files.ALL):
         self.groups = [Group(self, number) for number in range(groups)]
         self.folder = harness.scratch_folder()
         self.path = os.path.join(self.folder, "cluster.ini")
@@ -271,9 +270,11 @@ class Cluster(Log):
         return out.name
 
     def give_to_nobody(self):
-        """Let the user of harness.NOBODY own the folder and the key file."""
-        for path in self.folder, self.keys_path:
-            os.chown(path, 65534, 65534)
+        """Let the user of harness.NOBODY own the folder and the key file. Their group may still
+        read them, which root needs in a user namespace."""
+        for path, mode in (self.folder, 0o750), (self.keys_path, 0o640):
+            os.chown(path, 65534, -1)
+            os.chmod(path, mode)
 
     def close(self):
         for node in self.nodes:

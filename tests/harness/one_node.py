@@ -2,12 +2,13 @@
 import asyncio
 
 import harness
-from .cluster import HASTY, KEYS, Light
+from . import key_files
+from .cluster import HASTY, Light
 from .library import thole
 
 
 class OneNode(Light):
-    key_lines = KEYS
+    key_lines = key_files.ALL
 
     def setUp(self):
         self.made = self.cluster(1, durability="memory", size="32MiB", raft=HASTY,
