@@ -151,6 +151,7 @@ class Replaced(Logs):
         path, link = (os.path.join(made.folder, name) for name in ("log.bak", "link.bak"))
         command = ["backup", "-c", made.path, "--output"]
         self.assert_exit(thole(*command, made.path), 3, "configuration", "--replace")
+        self.assert_exit(thole(*command, made.keys_path, "--replace"), 2, "is a key file")
         self.assert_exit(thole(*command, path), 0)
         empty_bytes = os.path.getsize(path)
         os.symlink(path, link)
