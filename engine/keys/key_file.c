@@ -162,10 +162,11 @@ static int refuse_unreadable(const char *path, int error, struct fault *fault)
     } else if (error == ENOENT && config_keys_seem_off(path)) {
         remedy = ". To turn keys off, write `" CONFIG_KEYS_OFF "`";
     } else if (error == ENOENT) {
-        remedy = ". Copy it from where it was made, or set " KEYS_VARIABLE
-                 " to another one. `thole key add NAME ROLE` makes one for an application, and "
-                 "`thole key new nodes node --output FILE` the first one of a cluster. `keys "
-                 "= " CONFIG_KEYS_OFF "` turns keys off";
+        remedy =
+            ". For an application, set " KEYS_VARIABLE " to a file from `thole key add NAME ROLE`. "
+            "For a node, copy the other nodes' file, or make the first one with "
+            "`thole key new nodes node --output FILE`. `keys = " CONFIG_KEYS_OFF
+            "` is for a cluster without keys";
     } else if (error == EACCES) {
         remedy = ". Set " KEYS_VARIABLE " to a file with this user's own key. "
                  "If no other user needs this file, `chown` it instead";

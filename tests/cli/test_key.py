@@ -108,7 +108,8 @@ class KeyFile(CommandCase):
         for path, word in [(keys.write(self.path("public"), keys.ALL, 0o604), "chmod 600"),
                            (keys.write(self.path("bad"), ["", f"{SECRET} node a"]), "bad:2:"),
                            (keys.write(self.path("empty"), []), "no key"),
-                           (self.path("missing"), "missing"), (self.folder, "folder"),
+                           (self.path("missing"), "missing: No such file or directory. For an app"),
+                           (self.folder, "folder"),
                            (keys.LINES["node"], "looks like a key")]:
             for words in [["start", "--node", "1"], ["status"], ["append"]]:
                 done = thole(*words, "-c", config, env=keys.environment(path))
