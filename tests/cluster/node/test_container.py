@@ -77,7 +77,7 @@ class FirstProcess(cluster.Light):
 class ReadOnlyMount(cluster.Light):
     def test_the_advice_needs_no_write_to_the_mount(self) -> None:
         made = self.cluster(1)
-        path = keys.configure(made, keys.ALL)
+        path = keys.configure(made, keys.ALL)  # A client refuses only a named file at once.
         mounted = [*harness.OWN_MOUNTS, "sh", "-ec", 'mount -o bind,ro "$0" "$0"; exec "$@"',
                    made.folder]
 
@@ -116,7 +116,6 @@ class MemoryLimit(cluster.Light):
 
     def test_a_limit_just_below_what_a_node_takes_is_refused(self) -> None:
         made = self.cluster(1, groups=2)
-        keys.configure(made, keys.ALL)
         made.format()
         made.start()
         status = Path(f"/proc/{made[1].process.pid}/status").read_text("ascii")
