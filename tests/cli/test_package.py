@@ -58,7 +58,6 @@ drop_in() {
     systemctl daemon-reload
 }
 trap 'echo "failed in line $LINENO: $BASH_COMMAND"; cat /said; journalctl -n 30 -u "thole*"' ERR
-set -E
 dpkg --purge thole
 rm -rf /etc/thole /var/lib/thole /var/lib/thole-archive /etc/systemd/system/*.wants/thole@*
 rm -f /home/user/*.keys
@@ -95,7 +94,7 @@ for name in metrics archive; do
 done
 dpkg-deb -Znone --build $old /run/old.deb
 dpkg --install /run/old.deb
-rm -r $old /run/old.deb
+rm -r $old
 systemctl set-environment THOLE_KEYS=none
 export THOLE_KEYS=none
 """ + NODES + """
@@ -441,13 +440,16 @@ class Packages(unittest.TestCase):
             fails grep WARNING /said
             for node in 1 2 3; do systemctl restart thole@$node; thole read; done""" + SERVICES)
 
-    def test_an_upgrade_of_0_9_0_leaves_a_sample_that_init_replaces(self) -> None:
+    def test_an_upgrade_of_0_9_0_leaves_a_sample_that_init_replaces_and_a_way_back(self) -> None:
         self.boot(OLD_CLUSTER + """
             systemctl disable --now thole@1 thole@2 thole@3
             rm -r /var/lib/thole/n[123]
             install_thole
             test "$(ls /etc/thole)" = cluster.ini
-            thole init""")
+            thole init
+            files=$(sha256sum /etc/thole/*)
+            dpkg --install /run/old.deb
+            test "$(sha256sum /etc/thole/*)" = "$files" """)
 
     def test_a_purge_leaves_no_service_but_the_logs_with_their_keys(self) -> None:
         self.boot(CLUSTER + """
