@@ -46,10 +46,16 @@ static void explain_plain(struct key_choice keys, struct fault *fault)
         return;
     }
     int result = key_file_open(&file, keys.path, KEY_HOLDER_CLIENT, &cause);
-    if (result == 0) {
-        key_file_close(&file);
+    bool sends_plain = result == 0 && file.keys->sends_plain;
+    key_file_close(&file);
+    if (sends_plain) {
         fault_set(fault, FAULT_DENIED, MISSING "%.200s says `send plain`. Remove that line%s",
                   keys.path, remark);
+    } else if (result == 0) {
+        fault_set(fault, FAULT_DENIED,
+                  MISSING "they refused this client before it had the key of %.200s. Open a new "
+                          "client",
+                  keys.path);
     } else if (key_file_try(keys.path) != 0) {
         fault_set(fault, FAULT_DENIED, MISSING "this client cannot read %.200s: %s%s", keys.path,
                   strerror(-result), remark[0] != '\0' ? remark : ". " REMEDY);

@@ -149,13 +149,17 @@ class Clients(Case):
             done = thole("append", "-c", self.path("c.ini"), *flags, input=RECORD)
             self.assert_exit(done, 6, self.path("cluster.keys") + ": No such file")
         with contextlib.chdir(self.folder):
-            log = binding.Client("c.ini")
-        with log:
+            log, refused = binding.Client("c.ini"), binding.Client("c.ini")
+        with log, refused:
+            with self.assertRaisesRegex(binding.Refused, "No such file"):
+                refused.append(RECORD.encode())
             keys.write(self.path("cluster.keys"), [LINES["writer"]], 0o644)
             with self.assertRaisesRegex(binding.Error, "all users can read"):
                 log.position("r")
             keys.write(self.path("cluster.keys"), [LINES["writer"]])
             self.assertEqual(log.append(RECORD.encode()), 0)  # Its own file encrypts.
+            with self.assertRaisesRegex(binding.Error, "Open a new client"):
+                refused.append(RECORD.encode())
         made.append([b"readable"])
         made.stop()
         capture = pathlib.Path(made[1].data + ".pcapng").read_bytes()
