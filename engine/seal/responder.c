@@ -116,8 +116,8 @@ void responder_hello(struct seal *seal, const struct nic_frame *frame)
     }
     bool is_peer = role_of(seal, hello, key) == NIC_ROLE_NODE;
     struct hello_queue *queue = &seal->state->hellos[is_peer];
-    bool is_full =
-        queue->count == seal->hello_rings[is_peer].count_max; /* A flood gets no search. */
+    bool is_full = queue->count == seal->hello_rings[is_peer].count_max;
+    /* A full queue is not searched, so that a flood stays cheap. */
     if (repeat_welcome(seal, &waiting) || (!is_full && is_waiting(seal, is_peer, &waiting))) {
         seal->counters.rx_replayed++;
     } else if (is_full) {

@@ -72,8 +72,7 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
         health_add(health, FINDING_node_silent,
                    "node %u does not answer, but its process %ld runs and has its log open: "
                    "%s%scheck %sits disk, the firewall and its address in the file. Restart it "
-                   "only if its "
-                   "messages do not say that it is overloaded",
+                   "only if its messages do not say that it is overloaded",
                    id, answer->pid,
                    may_lack_keys && health->reachable_count == 0
                        ? "perhaps " UNAVAILABLE_WITHOUT_KEYS "; "

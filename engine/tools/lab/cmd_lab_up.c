@@ -458,8 +458,7 @@ const struct command command_lab_down = {
     .summary = "Remove a lab",
     .help = "Remove a lab: stop its nodes cleanly, then all other processes on its hosts, then "
             "remove its network. The nodes' logs, cluster.ini and the key stay in DIR for the next "
-            "`thole "
-            "lab up`. After a crash of the lab this removes its remains."
+            "`thole lab up`. After a crash of the lab this removes its remains."
             "\vExample:\n  thole lab down --remove",
     .options = down_options,
     .arguments = &(struct up_arguments){.lab.dir = NULL},

@@ -17,7 +17,7 @@ int lab_keys_choose(char value[LAB_KEYS_VALUE_BYTES], struct fault *fault)
     const struct key_choice choice = key_file_choose(nullptr);
     if (choice.origin != KEY_ORIGIN_NAMED) {
         (void)snprintf(value, LAB_KEYS_VALUE_BYTES, "%s",
-                       choice.origin == KEY_ORIGIN_OFF ? "none" : CONFIG_KEYS_DEFAULT);
+                       choice.origin == KEY_ORIGIN_OFF ? CONFIG_KEYS_OFF : CONFIG_KEYS_DEFAULT);
         return 0;
     }
     struct key_file file;
