@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
 bool first_keys_is_on_loopback(const struct config *file)
 {
@@ -22,22 +21,11 @@ bool first_keys_is_on_loopback(const struct config *file)
     return true;
 }
 
-/* A file counts even if it cannot be read. A device exists also without a log. */
-static bool has_log(const char *data, uint32_t group)
-{
-    struct stat status;
-    return stat(data, &status) == 0 &&
-           (S_ISBLK(status.st_mode) ? group_logs_cluster(data, group) != 0
-                                    : group_logs_exists(data, group));
-}
-
 static bool is_new(const struct config *file)
 {
     for (uint32_t i = 0; i < file->node_count; i++) {
-        for (uint32_t group = 0; group < file->group_count; group++) {
-            if (has_log(file->nodes[i].data, group)) {
-                return false;
-            }
+        if (group_logs_has_any(file->nodes[i].data)) {
+            return false;
         }
     }
     return true;

@@ -144,6 +144,10 @@ uint32_t group_logs_count(const char *data)
 
 bool group_logs_has_any(const char *data)
 {
+    struct stat status;
+    if (stat(data, &status) == 0 && S_ISBLK(status.st_mode)) { /* It exists also without a log. */
+        return group_logs_cluster(data, 0) != 0;
+    }
     return group_logs_exists(data, group_logs_count(data) - 1);
 }
 

@@ -33,7 +33,7 @@ MUST_USE int group_logs_check_order(const char *data, struct fault *fault);
 bool group_logs_exists(const char *data, uint32_t group);
 uint64_t group_logs_cluster(const char *data, uint32_t group);
 
-/* Whether DATA has a log in the place of any group. */
+/* Whether DATA has a log in the place of any group. A file counts even if it cannot be read. */
 bool group_logs_has_any(const char *data);
 
 /* How many groups DATA holds logs for: one more than the last of them, and at least 1. */
