@@ -70,6 +70,7 @@ static void take_next(enum step step, const uint8_t *bytes)
         datagram.data[(uint32_t)(bytes[1] | bytes[2] << 8) % datagram.bytes] ^= bytes[3] | 1;
         deliver_forged(host);
     } else if (step == DELIVER) {
+        datagram.from.port = (uint16_t)(datagram.from.port + bytes[3] / 128); /* As by a NAT. */
         bool is_sealed = datagram.data[offsetof(struct prefix_layout, form)] != WIRE_PLAIN;
         if (seal_host_receive(host, &datagram) > 0 || !is_sealed) {
             recorded[recorded_count++ % RECORDED_MAX] = datagram;
@@ -116,6 +117,7 @@ static void sign(enum step step, const uint8_t *bytes, size_t left)
     struct sodium sodium = sender->sodium;
     sodium.x25519_base = (bytes[1] & 1) != 0 ? write_low_order_point : sodium.x25519_base;
     enum suite suite = (enum suite)hello.suite;
+    sodium.has_aes |= suite == SUITE_AESGCM; /* The sender may have restarted without it. */
     ((uint8_t *)&hello)[bytes[2] % NOISE_PROLOGUE_BYTES] ^= step == SIGN_HELLO ? bytes[3] : 0;
     struct noise noise;
     noise_init(&sodium, &noise, suite, sender->keys.keys[0].secret, &hello);
@@ -204,6 +206,7 @@ static void run_step(const uint8_t *bytes, size_t left)
         ASSERT(seal_host_receive(host, NULL) == 0);
     } else if (step == RESTART) {
         host->sodium.has_aes &= (bytes[2] & 1) == 0;
+        host->sodium.bulk = (bytes[2] & 4) == 0 ? host->sodium.bulk : (struct bulk_aes){};
         host->config.renew_frames = SEAL_HELD_FRAMES << bytes[3] % 4;
         seal_host_restart(host);
         if ((bytes[2] & 2) != 0) {
