@@ -165,6 +165,7 @@ static bool thread_start(void)
 void messages_begin(void)
 {
     ASSERT(messages.fd == 0);
+    explicit_bzero(&messages, sizeof messages); /* So that no later message takes a new page. */
     /* DPDK replaces descriptor 2 for a moment at its start, so use another one. */
     messages.fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     if (messages.fd < 0 || sem_init(&messages.queued, 0, 0) != 0) {
