@@ -1,12 +1,10 @@
 """A cluster whose facts do not fit one STATS_REPLY: seven nodes with long addresses, keys, two
 groups and a retention by age."""
-import os
 import pathlib
 from typing import Optional
-from unittest import mock
 
 import harness
-from harness import changing, keys, thole
+from harness import changing, thole
 
 HOST = "127.168.100.111"
 
@@ -14,8 +12,6 @@ HOST = "127.168.100.111"
 class Case(changing.Light):
     def check_and_replace(self, nodes: Optional[str] = None, command: Optional[str] = None) -> None:
         """The commands know the groups and the age. The arguments are programs; None: today's."""
-        key_file = keys.write(self.path("cluster.keys"), keys.ALL + ["encrypt"])
-        self.enterContext(mock.patch.dict(os.environ, THOLE_KEYS=key_file))
         made = self.cluster(0, storage={"retention_age": "7d"}, groups=2)
         *made.nodes, successor = [made.create(number, f"{HOST}:{port}")
                                   for number, port in enumerate(harness.free_ports(8, 2), 1)]
