@@ -94,6 +94,7 @@ class Readme(Case):
         os.symlink(os.path.join(REPOSITORY, "engine"), self.path("engine"))
         pathlib.Path(self.path(name)).write_text(program, encoding="utf-8")
         script = script.replace("ninja -C build", "unset THOLE_LIBRARY")
+        script = script.replace("thole init", "thole init --size 8MiB 127.0.0.1:7001")
         script = script.replace("7001", str(harness.free_ports(1)[0]))
         script = script.replace("-log", r"-log\n[storage]\nsize = 8MiB")
         return self.run_script(script).splitlines()[-1]
