@@ -6,9 +6,10 @@
  * REFUSED is not authentic. It may start a handshake, and pause a silent channel while that takes
  * long. It never ends a channel.
  */
-#include "engine/seal/internal.h"
+#include "engine/seal/initiator.h"
 
 #include "engine/base/min_max.h"
+#include "engine/seal/internal.h"
 
 /* A client that waits sends several HELLO frames in this time. */
 #define REFUSAL_VALID_NS 5000000000ull
@@ -331,6 +332,7 @@ void initiator_welcome_read(struct seal *seal, const struct job *job)
     channel_enter(seal, channel, CHANNEL_PROVEN);
     channel_note_heard(seal, channel);
     backoff_end(&destination->backoff);
+    destination->welcomed_ns = seal->now_ns;
     destination->refused_ns = 0;
     end_handshake(seal, destination);
     if (channel->granted >= seal->refusal.needed) {
@@ -392,6 +394,17 @@ bool seal_is_key_refused_at(struct nic *nic, struct nic_address address)
         seal_is_layer(nic) ? destination_find(to_seal(nic), address) : NULL;
     return destination != NULL && destination->refused_ns != 0 &&
            to_seal(nic)->now_ns - destination->refused_ns < REFUSAL_VALID_NS;
+}
+
+uint64_t seal_handshake_age_ns(struct nic *nic, struct nic_address address)
+{
+    const struct destination *destination =
+        seal_is_layer(nic) ? destination_find(to_seal(nic), address) : nullptr;
+    if (destination == nullptr || destination->welcomed_ns == 0) {
+        return UINT64_MAX;
+    }
+    const struct seal_environment *environment = &to_seal(nic)->config.environment;
+    return environment->now_ns(environment->context) - destination->welcomed_ns;
 }
 
 /* An overloaded node may answer a client after many seconds. A new handshake would waste that

@@ -82,6 +82,7 @@ struct destination {
     uint64_t used_ns;
     uint64_t hello_ns;      /* When the latest HELLO left. */
     uint64_t repeat_ns;     /* When the next one is due; 0: never. */
+    uint64_t welcomed_ns;   /* When the latest handshake was completed; 0: never. */
     uint64_t refused_ns;    /* When the node last refused the key; 0: it has accepted it since. */
     struct backoff backoff; /* Of its HELLO frames, through all handshakes that have failed. */
     uint32_t opening;       /* The number of the channel of the handshake, if that still exists. */

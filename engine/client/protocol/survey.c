@@ -117,6 +117,7 @@ struct progress {
     bool is_complete;
     bool is_denied;
     raft_set answered;
+    raft_set awaited; /* Nodes that the survey still waits for. */
     raft_set refusing;
     raft_set doubtful; /* Nodes whose claims do not show that they have the newest members. */
 };
@@ -132,14 +133,24 @@ static struct progress find_progress(const struct survey *survey)
         raft_set answered = answer->ask.state == ASK_ANSWERED ? set_of(node) : 0;
         bool is_sought = set_has(client->log.elsewhere, node) &&
                          !log_identity_names(&client->log, node, answer->sender.store);
-        progress.is_complete &=
+        bool is_done =
             ((answered & survey->claimed) != 0 && !is_sought) || !is_wanted(survey, node);
+        progress.is_complete &= is_done;
+        progress.awaited |= is_done ? 0 : set_of(node);
         progress.is_denied |= answer->ask.state == ASK_DENIED;
         progress.answered |= answered;
         progress.refusing |= answer->ask.is_refused ? set_of(node) : 0;
         progress.doubtful |= relation == LOG_UNKNOWN || relation == LOG_OUTDATED ? answered : 0;
     }
     return progress;
+}
+
+static void allow_for_handshakes(struct survey *survey, raft_set nodes)
+{
+    for (; nodes != 0; nodes &= nodes - 1) {
+        const struct ask_target *target = &survey_answer_of(survey, set_first(nodes))->ask.target;
+        prolong(survey, ask_grace_ns(target->client, target->node, survey->config.timeout_ns));
+    }
 }
 
 /* The nodes answer one after the other. So a leader may seem outdated because of a change that was
@@ -171,6 +182,9 @@ uint32_t survey_poll(struct survey *survey, uint64_t now_ns)
         (progress.answered == 0 && progress.refusing != 0)) {
         progress.is_complete = false;
         prolong(survey, MEMBERS_SEARCH_NS);
+    }
+    if (survey->clock.waited_ns >= survey->end_ns) {
+        allow_for_handshakes(survey, progress.awaited);
     }
     if (!progress.is_complete && !progress.is_denied && survey->clock.waited_ns < survey->end_ns) {
         return work;
