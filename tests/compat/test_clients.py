@@ -28,8 +28,12 @@ FILES = (
     "client/records", "client/sessions", "client/times", "python/cancel", "python/interrupts",
     "python/outcomes", "python/python", "python/submit")
 
-# Their clients have a configuration in another folder than the key file that `format` creates.
-FILES_WITH_KEY_VARIABLE = ("client/causes", "client/group_count", "python/cancel")
+# By file: the classes that get THOLE_KEYS. Their clients have no configuration, or one in another
+# folder than the key file that a new cluster gets.
+CLASSES_WITH_KEY_VARIABLE = {
+    "client/causes": ("Causes",), "client/group_count": ("GroupCount",),
+    "client/languages": ("Rust", "Tokio"), "client/library": ("FromPython",),
+    "python/cancel": ("EachWait", "Outage")}
 
 EXCEPTED_FILES = {
     "client/go_and_java": "It needs the JNI library of the release's own build.",
@@ -109,9 +113,8 @@ EXCEPTED_CASES = {
 }
 
 
-def reword_advice(test, old, new):
-    """The advice for lost early records no longer needs to name a kind of read."""
-    test.write_text(test.read_text("utf-8").replace(old, new), "utf-8")
+def replace(file, old, new):
+    file.write_text(file.read_text("utf-8").replace(old, new), "utf-8")
 
 
 class Case(harness.Case):
@@ -120,6 +123,9 @@ class Case(harness.Case):
     def setUp(self):
         self.source = Path(self.path("source"))
         self.release.check_out(self.source)
+
+    def key_file(self):
+        return keys.write(self.path("all.keys"), keys.ALL)
 
     def call(self, *command, cwd=harness.BUILD, **variables):
         env = {**os.environ, "PYTHONPATH": str(self.source / "tests"), **variables}
@@ -150,17 +156,23 @@ class Clients(Case):
 
     def test_its_cases_pass(self):
         file = self.source / "tests/cluster" / (self.name.replace("/", "/test_") + ".py")
-        reword_advice(file, '.* linearizable"', '.* (linearizable|last confirmed record)"')
+        # The advice for lost early records no longer needs to name a kind of read.
+        replace(file, '.* linearizable"', '.* (linearizable|last confirmed record)"')
+        # The configuration for clients without a key lies beside the default key file.
+        replace(self.source / "tests/harness/keys.py", "out.write(text)",
+                r'out.write(text.replace("[cluster]", "[cluster]\nkeys = none"))')
         listed = json.loads(self.call(sys.executable, file, "--list").splitlines()[-1])
         cases = {member for case in listed for member in case["members"]}
         excepted = set(EXCEPTED_CASES.get(self.name, ()))
         self.assertLess(excepted, cases)
         print(f"{len(cases - excepted)} of {len(cases)} cases")
-        variables = {}
-        if self.name in FILES_WITH_KEY_VARIABLE:
-            variables["THOLE_KEYS"] = keys.write(self.path("cluster.keys"), keys.ALL)
-        self.call(sys.executable, file, harness.THOLE, *sorted(cases - excepted),
-                  cwd=self.build_folder(), **variables)
+        with_variable = {case for case in cases
+                         if case.split(".")[0] in CLASSES_WITH_KEY_VARIABLE.get(self.name, ())}
+        folder = self.build_folder()
+        for chosen, key_file in (cases - with_variable, ""), (with_variable, self.key_file()):
+            if chosen - excepted:
+                self.call(sys.executable, file, harness.THOLE, *sorted(chosen - excepted),
+                          cwd=folder, THOLE_KEYS=key_file)
 
 
 class Files(Case):
@@ -175,8 +187,9 @@ class Crate(Case):
         crate = self.source / "engine/rust"
         variables = {"PATH": "/usr/bin:" + os.environ["PATH"], "THOLE": harness.THOLE,
                      "THOLE_LIBRARY": str(LIBRARY), "LD_LIBRARY_PATH": str(LIBRARY.parent),
-                     "CARGO_HOME": self.path("cargo"), "TMPDIR": self.folder}
-        reword_advice(self.source / "engine/rust/tests/early.rs", "linearizable", "last confirmed")
+                     "CARGO_HOME": self.path("cargo"), "TMPDIR": self.folder,
+                     "THOLE_KEYS": self.key_file()}  # One client has no configuration.
+        replace(self.source / "engine/rust/tests/early.rs", "linearizable", "last confirmed")
         unchecked = ["--", "--skip", "a_checked_repeat_stops_at_other_bytes"]  # The former default.
         self.call("cargo", "test", "--frozen", *unchecked, cwd=crate, **variables)
         self.call("cp", "-r", Path(harness.REPOSITORY, "engine/rust/src"), crate)
