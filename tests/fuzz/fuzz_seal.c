@@ -49,17 +49,27 @@ static struct seal_host *host_at(struct nic_address address)
     return &world.hosts[(address.ipv4 - world.hosts[0].port.self.ipv4) % SEAL_WORLD_HOSTS];
 }
 
+static uint64_t refused_hello_count(const struct seal_host *host)
+{
+    const struct seal_counters *counters = seal_counters(host->layer);
+    return counters->hellos_unknown_key + counters->hellos_busy;
+}
+
+/* No refusal is longer than the frame. The same burst may refuse a HELLO that has waited. */
 static void deliver_forged(struct seal_host *host)
 {
     uint32_t before = world.head;
+    uint64_t hellos_before = refused_hello_count(host);
+    uint32_t longer_count = 0;
     uint32_t count = seal_host_receive(host, &datagram);
     ASSERT(count == 0 || !host->accepted.was_sealed);
     ASSERT(count == 0 || host->accepted.role == host->keys.plain_role);
     for (uint32_t i = before; i != world.head; i++) {
         const struct datagram *sent = &world.sent[i % SEAL_WORLD_FRAMES];
         bool is_refusal = sent->data[offsetof(struct prefix_layout, kind)] == WIRE_REFUSED;
-        ASSERT(!is_refusal || sent->bytes <= datagram.bytes);
+        longer_count += is_refusal && sent->bytes > datagram.bytes;
     }
+    ASSERT(longer_count <= refused_hello_count(host) - hellos_before);
 }
 
 static void take_next(enum step step, const uint8_t *bytes)
