@@ -97,15 +97,16 @@ class Versions(named_keys.Case, faults.FaultCase):
         node.start(env=self.new_environment if program == self.new else None)
         self.say(f"node {number} runs {'today' if program == self.new else self.release.version}")
 
-    def agree(self):
-        """Both versions find the cluster healthy, with only the expected warnings, and name the
-        same leader."""
+    def agree(self, *warnings):
+        """Both versions find the cluster healthy, and name the same leader. They give only these
+        warnings and those of the key file."""
         programs = self.old, self.new
 
         def holds():
             leaders = {self.ask(program) for program in programs}
             return len(leaders) == 1 and None not in leaders and all(
-                self.findings(program) == self.expected_warnings(program) for program in programs)
+                self.findings(program) == {*warnings, *self.key_warnings(program)}
+                for program in programs)
 
         def describe():
             return "".join(f"{program} says {self.ask(program)} and finds {self.findings(program)}"
@@ -124,9 +125,10 @@ class Versions(named_keys.Case, faults.FaultCase):
     def findings(self, program):
         """Their names, but for the one that the test causes by choosing leaders."""
         done = thole("status", "-c", self.made.path, "--json", program=program)
-        return {one["name"] for one in json.loads(done.stdout)["findings"]} - {"leaders_uneven"}
+        return {one["name"] for group in released.objects(done.stdout)
+                for one in group["findings"]} - {"leaders_uneven"}
 
-    def expected_warnings(self, program):
+    def key_warnings(self, program):
         """What the `check` of a program says of the key file."""
         if not os.path.exists(self.made.keys_path):
             return set()
@@ -209,6 +211,11 @@ class FirstLevel(Versions):
 
 @released.each_program
 class Upgrade(Versions):
+    def change_all(self, program):
+        for node in self.made.nodes:
+            self.change(node.number, program)
+            self.agree()
+
     def send_modes(self):
         done = thole("net", "stat", "-c", self.made.path, "--json")
         return {node.get("facts", {}).get("keys.send") for node in self.object_of(done)["nodes"]}
@@ -250,9 +257,7 @@ class Upgrade(Versions):
         keys.write(made.keys_path, [key, *keys.PLAIN])
         self.upgrade_and_take_back()
         self.assertGreater(min(node["log_start_offset"] for node in made.status()["nodes"]), 0)
-        for node in made.nodes:
-            self.change(node.number, self.new)
-            self.agree()
+        self.change_all(self.new)
         self.turn_keys_on(key)
         self.put(older_than_the_keys)
         self.change(1, self.old)  # The setting is its way back.
@@ -273,9 +278,11 @@ class Upgrade(Versions):
         self.finish()
 
     def test_a_cluster_with_keys_groups_and_an_age_is_upgraded_and_taken_back(self):
-        self.serve([self.old] * 3, groups=2, size=RING["size"],
+        self.serve([self.old] * 3, raft=cluster.STEADY, groups=2, size=RING["size"],
                    storage=RING["storage"] + "retention_age = 7d\n")
-        self.upgrade_and_take_back()
+        for program in self.new, self.old:
+            self.change_all(program)
+            self.change_clients()
         self.finish()
 
     def test_a_cluster_that_encrypts_is_upgraded_and_taken_back(self):
@@ -354,7 +361,7 @@ class Together(Versions):
             self.assert_exit(thole("log", "verify", made[number].data), 1)
         for node in made.nodes:
             node.start(waits=False)
-        self.agree()
+        self.agree("damage_found")
         self.assertEqual(load.read_all(made, 1)[1],
                          [append.payload for append in self.besides.appends])
         made.stop()
@@ -362,8 +369,10 @@ class Together(Versions):
             self.assert_exit(thole("log", "verify", node.data), 0)
 
     def test_commands_of_each_version_work_with_nodes_of_the_other(self):
-        made = self.make([self.old, self.new, self.new], size="8MiB")
-        made.start()
+        # With keys the backups would differ, because only the release notes the encryption.
+        made = self.make([self.old, self.new, self.new], size="8MiB", keys=())
+        for node in made.nodes:
+            node.start(env=keys.environment("none" if node.program == self.new else None))
         made.wait_healthy()
         path = ["-c", made.path]
         self.write("line", 30)
