@@ -68,6 +68,8 @@ void pair_heartbeat(struct pair *pair);
 uint32_t pair_fetch(struct pair *pair);
 /* End `disk_held`: everything written becomes durable. */
 void pair_durable(struct pair *pair, struct pair_side *side);
+/* The leader trims its log past the follower's end, and the follower gets a snapshot. */
+void pair_overtake(struct pair *pair, const struct log_start *start);
 /* Run both nodes for `steps` steps of `step_ns`. */
 void pair_run(struct pair *pair, uint32_t steps, uint64_t step_ns);
 

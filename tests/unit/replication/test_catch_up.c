@@ -90,6 +90,20 @@ static void follower_gains_at_the_rate_however_the_log_grows(void **state)
     expect_gain(before_bytes, 600 * NS_PER_MS);
 }
 
+/* A leader may restate its sessions in a burst, and then trim all that precedes them. */
+static void snapshot_does_not_cancel_the_allowance_for_the_growth(void **state)
+{
+    (void)state;
+    const struct log *log = &pair.leader.log;
+    fall_behind();
+    const struct log_start start = {
+        .last = log->last, .position = log->end_position, .offset = log->next_offset};
+    propose(UNCOMMITTED_USUAL, LARGE_BYTES);
+    pair_overtake(&pair, &start);
+    pair_run(&pair, 20, NS_PER_MS); /* The rate alone allows less than one entry. */
+    assert_int_equal(lag_bytes(), 0);
+}
+
 /* If the loop sleeps past the time when an entry is due, the next one may follow earlier. */
 static void follower_gains_at_the_rate_if_the_leader_polls_seldom(void **state)
 {
@@ -491,6 +505,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             deficit_of_a_voter_rises_while_the_leader_is_mostly_the_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(deficit_falls_gradually_if_the_follower_has_little_room,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(snapshot_does_not_cancel_the_allowance_for_the_growth,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(leader_reads_each_byte_once, setup, teardown),
         cmocka_unit_test_setup_teardown(one_read_serves_neighbouring_gaps, setup, teardown),
