@@ -31,9 +31,9 @@ FILES = (
 # By file: the classes that get THOLE_KEYS. Their clients have no configuration, or one in another
 # folder than the key file that a new cluster gets.
 CLASSES_WITH_KEY_VARIABLE = {
-    "client/causes": ("Causes",), "client/group_count": ("GroupCount",),
-    "client/languages": ("Rust", "Tokio"), "client/library": ("FromPython",),
-    "python/cancel": ("EachWait", "Outage")}
+    "client/bad_days": ("BadDays", "EarlyBadDays"), "client/causes": ("Causes",),
+    "client/group_count": ("GroupCount",), "client/languages": ("Rust", "Tokio"),
+    "client/library": ("FromPython",), "python/cancel": ("EachWait", "Outage")}
 
 EXCEPTED_FILES = {
     "client/go_and_java": "It needs the JNI library of the release's own build.",
