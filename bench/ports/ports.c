@@ -360,11 +360,14 @@ int ports_open(struct ports *ports, const struct ports_config *config, struct fa
     return result == 0 ? open_each(ports, config, fault) : result;
 }
 
-/* A port gets `drawn`, or without these the keys of the file. */
+struct key_source {
+    const struct seal_keys *drawn;
+    const char *path; /* Of the key file, if no keys were drawn. */
+};
+
 static int give_keys(struct ports *ports,
                      uint32_t number,
-                     const struct seal_keys *drawn,
-                     const char *path,
+                     struct key_source source,
                      struct port_owner owner,
                      struct fault *fault)
 {
@@ -372,8 +375,8 @@ static int give_keys(struct ports *ports,
     ASSERT(ports->keyed[number] == NULL);
     struct nic **keyed = &ports->keyed[number];
     *keyed = ports->nics[number];
-    int result = drawn != nullptr ? port_keys_set(keyed, drawn, owner, fault)
-                                  : port_keys_load(keyed, path, owner, fault);
+    int result = source.drawn != nullptr ? port_keys_set(keyed, source.drawn, owner, fault)
+                                         : port_keys_load(keyed, source.path, owner, fault);
     if (seal_is_layer(*keyed)) {
         ports->bytes += seal_facts(*keyed).memory_bytes;
     }
@@ -386,7 +389,7 @@ int ports_give_keys(struct ports *ports,
                     struct port_owner owner,
                     struct fault *fault)
 {
-    return give_keys(ports, number, nullptr, path, owner, fault);
+    return give_keys(ports, number, (struct key_source){.path = path}, owner, fault);
 }
 
 static int draw_key(struct key_file *file, struct fault *fault)
@@ -408,7 +411,7 @@ int ports_give_all_keys(struct ports *ports, uint64_t cluster, struct fault *fau
     int result = choice.origin == KEY_ORIGIN_DEFAULT ? draw_key(&drawn, fault) : 0;
     for (uint32_t i = 0; i < ports->open_count && result == 0; i++) {
         const struct port_owner owner = {cluster, (uint8_t)(i + 1 < ports->open_count ? i + 1 : 0)};
-        result = give_keys(ports, i, drawn.keys, choice.path, owner, fault);
+        result = give_keys(ports, i, (struct key_source){drawn.keys, choice.path}, owner, fault);
     }
     key_file_close(&drawn);
     return result;

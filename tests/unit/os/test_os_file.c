@@ -84,7 +84,7 @@ static void failed_write_is_reported_at_the_close(void **state)
 
 constexpr uid_t OTHER_USER = 4001;
 constexpr gid_t OTHER_GROUP = 4002;
-static const char ACCESS_LIST[] = "system.posix_acl_access";
+static const char access_list[] = "system.posix_acl_access";
 
 static void put_old(mode_t mode)
 {
@@ -159,18 +159,18 @@ static void replaced_file_has_the_access_list_of_the_old_one_and_not_of_its_fold
                {ACL_OTHER, 0, UINT32_MAX}}};
     char found[sizeof list];
     put_old(0600);
-    if (setxattr("old", ACCESS_LIST, &list, sizeof list, 0) != 0) {
+    if (setxattr("old", access_list, &list, sizeof list, 0) != 0) {
         print_message("the filesystem has no access control lists\n");
         skip();
     }
     assert_int_equal(replace_old(022, false).st_mode, 0640);
-    assert_int_equal(getxattr("new", ACCESS_LIST, found, sizeof found), sizeof list);
+    assert_int_equal(getxattr("new", access_list, found, sizeof found), sizeof list);
     assert_memory_equal(found, &list, sizeof list);
 
     put_old(0640);
     assert_int_equal(setxattr(".", "system.posix_acl_default", &list, sizeof list, 0), 0);
     assert_int_equal(replace_old(022, false).st_mode, 0640);
-    assert_int_equal(getxattr("new", ACCESS_LIST, found, sizeof found), -1);
+    assert_int_equal(getxattr("new", access_list, found, sizeof found), -1);
     assert_int_equal(removexattr(".", "system.posix_acl_default"), 0);
 }
 

@@ -248,22 +248,22 @@ static void a_flood_of_hellos_is_limited_and_delays_no_peer(void **state)
 static void a_crowd_that_connects_at_once_is_answered_without_a_wait(void **state)
 {
     (void)state;
-    constexpr uint32_t count = SEAL_HELLOS_WAITING + SEAL_RATE_BURST + 1;
-    static struct datagram crowd[count];
-    node->config.clients_max = count;
+    constexpr uint32_t COUNT = SEAL_HELLOS_WAITING + SEAL_RATE_BURST + 1;
+    static struct datagram crowd[COUNT];
+    node->config.clients_max = COUNT;
     seal_host_restart(node);
     send_frame(client, node, WIRE_STATUS);
     const struct datagram hello = take(WIRE_HELLO);
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < COUNT; i++) {
         crowd[i] = hello;
         crowd[i].from.port = (uint16_t)(1 + i);
     }
     node->inbox = crowd;
-    node->inbox_count = count;
+    node->inbox_count = COUNT;
     do {
         (void)seal_host_receive(node, nullptr);
     } while (seal_deadline_ns(node->layer) <= world.now_ns);
-    assert_int_equal(seal_counters(node->layer)->hellos_answered, count);
+    assert_int_equal(seal_counters(node->layer)->hellos_answered, COUNT);
     assert_int_equal(seal_counters(node->layer)->hellos_busy, 0);
 }
 
