@@ -38,10 +38,11 @@ Rounds = dict[str, list[list[float]]]  # By the mode: each round's value for eac
 def serving(clusters: Clusters, flags: str = "",
             before: Sequence[str] = ()) -> Iterator[dict[str, list[int]]]:
     """Yield the process ids by the mode. The clusters wait for their elections side by side."""
+    def serve(cluster: Cluster) -> list[int]:
+        return stack.enter_context(cluster.serving(flags, before))
     # The pool ends last, because the nodes end with the thread that has started them.
     with concurrent.futures.ThreadPoolExecutor(len(MODES)) as pool, contextlib.ExitStack() as stack:
-        starts = [pool.submit(stack.enter_context, cluster.serving(flags, before))
-                  for cluster in clusters.values()]
+        starts = [pool.submit(serve, cluster) for cluster in clusters.values()]
         concurrent.futures.wait(starts)
         yield {mode: start.result() for mode, start in zip(clusters, starts)}
 
@@ -61,7 +62,8 @@ def latency_rounds(clusters: Clusters, count: int) -> Rounds:
     with serving(clusters, "--idle block"), contextlib.ExitStack() as stack:
         logs = {mode: stack.enter_context(thole.Client(cluster.config, touch_memory=True))
                 for mode, cluster in clusters.items()}
-        return alternate(count, MODES, turn)
+        rounds = alternate(count, MODES, turn)
+    return rounds
 
 
 def in_flight_rounds(in_flight: int, clusters: Clusters, count: int) -> Rounds:
