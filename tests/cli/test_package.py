@@ -502,11 +502,14 @@ class Packages(unittest.TestCase):
             set -e
             mkdir -p /dev/net
             [ -c /dev/net/tun ] || mknod /dev/net/tun c 10 200
-            sed 's/127.0.0.1/10.9.8.7/; s/^data = .*/data = tap/; $adurability = memory' \\
+            sed 's/127.0.0.1/10.9.8.7/; s,/var/lib/thole/,,; $adurability = memory' \\
                 /usr/share/thole/cluster.ini >/tmp/tap.ini
             thole key new nodes node --output /tmp/cluster.keys
-            thole start -c /tmp/tap.ini --node 1 --net tap:thole0 2>&1 |
-                sed '/^serving node 1/q' | grep ^serving""")
+            thole start -c /tmp/tap.ini --node 1 --net tap:thole0 >/tmp/said 2>&1 &
+            until grep -s '^serving node 1' /tmp/said; do
+                kill -0 $! || { cat /tmp/said; exit 1; }
+                sleep 0.1
+            done""")
 
 
 class Script(harness.Case):
