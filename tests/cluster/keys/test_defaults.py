@@ -1,4 +1,4 @@
-"""Which keys nodes and clients have if nobody names any, and how a client learns what it lacks."""
+"""Which keys nodes and clients have by default, and how a client learns what it lacks."""
 import contextlib
 import json
 import os
