@@ -2,6 +2,8 @@
 #include "engine/tools/cluster/first_keys.h"
 
 #include "engine/base/text/name.h"
+#include "engine/config/group.h"
+#include "engine/identity/node_mark.h"
 #include "engine/keys/key_file.h"
 #include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/key_store.h"
@@ -21,10 +23,23 @@ bool first_keys_is_on_loopback(const struct config *file)
     return true;
 }
 
+/* With `durability = memory` a node has no log, so only its mark shows that the cluster exists. */
+static bool runs_here(const struct config *file, uint32_t node_index)
+{
+    static struct config group; /* Large. */
+    for (uint32_t number = 0; number < file->group_count; number++) {
+        config_group(file, number, &group);
+        if (node_mark_exists(NODE_MARK_RUNNING, &group, &group.nodes[node_index])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_new(const struct config *file)
 {
     for (uint32_t i = 0; i < file->node_count; i++) {
-        if (group_logs_has_any(file->nodes[i].data)) {
+        if (group_logs_has_any(file->nodes[i].data) || runs_here(file, i)) {
             return false;
         }
     }

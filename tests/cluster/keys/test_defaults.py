@@ -127,6 +127,12 @@ class New(Case):
         self.assert_both_ways(thole("format", "-c", made.path, "--node", "1"), 0)
         self.assert_no_start(made)
 
+    def test_no_start_creates_it_beside_nodes_that_run_in_memory(self) -> None:
+        made = self.unprepared(3, durability="memory", groups=2)
+        made[3].start(env=keys.environment("none"))
+        self.assertEqual(self.judge(made), "error")
+        self.assert_no_start(made)
+
     def test_a_format_goes_on_if_it_cannot_write_beside_the_configuration(self) -> None:
         made = self.unprepared(1)
         self.share(made)
