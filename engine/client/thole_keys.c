@@ -2,6 +2,7 @@
  */
 #include "engine/client/thole_internal.h"
 
+#include "engine/base/clock.h"
 #include "engine/keys/port_keys.h"
 
 #include <errno.h>
@@ -195,6 +196,20 @@ uint32_t thole_keys_step(struct thole *client, uint64_t now_ns)
         denial_clear(&keys->any);
     }
     return 1 + thole_deny(client, denies_all);
+}
+
+bool thole_explain_refusal(struct thole *client)
+{
+    const struct thole_keys *keys = &client->keys;
+    const struct denial *last =
+        keys->any.refusal.cause != SEAL_NOT_REFUSED ? &keys->any : &keys->final;
+    const bool is_refused = last->refusal.cause != SEAL_NOT_REFUSED &&
+                            last->refusal.latest_ns > client_answered_ns(client->core) &&
+                            last->refusal.latest_ns + DENIAL_GAP_NS >= clock_now_ns();
+    if (is_refused) {
+        denial_explain(last, (struct key_choice){keys->origin, path_of(client)}, &client->fault);
+    }
+    return is_refused;
 }
 
 bool thole_was_denied(const struct thole *client, struct fault *fault)

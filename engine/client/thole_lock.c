@@ -152,6 +152,10 @@ int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int ti
     if (result == 0) {
         result = thole_run(client, lock_finished, timeout_ms);
     }
+    if (result == -ETIMEDOUT && client_lacks_leader(client->core)) {
+        (void)thole_explain_wait(client, (uint64_t)timeout_ms * NS_PER_MS);
+        return -EINPROGRESS; /* What it has seen of a holder is out of date. */
+    }
     if (result == -ETIMEDOUT && lock->holder_is_alive) {
         return thole_fail(client, -EAGAIN, "another client holds lock `%s`", name);
     }
@@ -209,6 +213,10 @@ int request_lock(struct thole_request *request)
     uint64_t wait_ns = request->query.timeout_ns;
     if (lock->holder_is_alive && wait_ns != 0 && now_ns - request->begun_ns >= wait_ns) {
         lock_release(lock, now_ns);
+        if (client_lacks_leader(client->core)) {
+            (void)thole_explain_wait(client, wait_ns);
+            return -ETIMEDOUT;
+        }
         return thole_fail(client, -EAGAIN, "another client holds lock `%s`", request->name);
     }
     return -EINPROGRESS;

@@ -241,6 +241,15 @@ static int report_error(struct thole_reader *reader)
     return error;
 }
 
+/* A quiet log and a lost cluster both let the program's time pass, so the text names the cause. */
+static int explain_expiry(struct thole_reader *reader, int result, int timeout_ms)
+{
+    if (timeout_ms > 0 && result == -EINPROGRESS && thole_reader_is_cut_off(reader)) {
+        (void)thole_reader_explain_wait(reader, (uint64_t)timeout_ms * NS_PER_MS);
+    }
+    return result;
+}
+
 static bool bounds_finished(const struct thole *client, uint64_t events_before)
 {
     (void)events_before;
@@ -252,7 +261,7 @@ int thole_reader_bounds(struct thole_reader *reader, struct thole_bounds *bounds
 {
     int result = thole_run_for(reader->client, bounds_finished, reader, timeout_ms);
     if (result != 0 || reader->bounds.size == 0) {
-        return result != 0 ? result : report_error(reader);
+        return result != 0 ? explain_expiry(reader, result, timeout_ms) : report_error(reader);
     }
     struct thole_bounds found = reader->bounds;
     found.may_lack_records = thole_reader_may_lack(reader);
@@ -278,7 +287,10 @@ static int await_record(struct thole_reader *reader, int timeout_ms)
     }
     thole_reader_demand(reader);
     int result = thole_run_for(reader->client, records_finished, reader, timeout_ms);
-    return result != 0 ? result : reader->queue.whole > 0 ? 1 : report_error(reader);
+    if (result != 0) {
+        return explain_expiry(reader, result, timeout_ms);
+    }
+    return reader->queue.whole > 0 ? 1 : report_error(reader);
 }
 
 int thole_reader_next(struct thole_reader *reader, const struct thole_item **item, int timeout_ms)

@@ -14,6 +14,9 @@ static void post(const struct epoch_swap *swap, struct client *client)
     ASSERT(frame.open.name_bytes <= SESSION_NAME_MAX);
     memcpy(frame.open.name, swap->name, frame.open.name_bytes);
     (void)client_post(client, &frame, 0);
+    if (swap->silences > 0) {
+        client_count_repeat(client);
+    }
 }
 
 uint64_t epoch_swap_deadline_ns(const struct epoch_swap *swap, const struct client *client)

@@ -6,6 +6,11 @@ uint8_t client_leader(const struct client *client)
     return client->config.nodes[client->leader_slot].id;
 }
 
+uint8_t client_named_leader(const struct client *client)
+{
+    return client_lacks_leader(client) ? 0 : client->named_leader;
+}
+
 static void set_leader(struct client *client, uint32_t slot)
 {
     ASSERT(slot < client->config.node_count);
@@ -65,7 +70,11 @@ void client_set_leader(struct client *client, uint8_t node)
 
 bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns)
 {
-    if (from != client_leader(client) || hint == from) {
+    if (from != client_leader(client)) {
+        return false;
+    }
+    client->named_leader = hint;
+    if (hint == from) {
         return false;
     }
     uint32_t slot = client_slot(client, hint);
@@ -125,6 +134,9 @@ bool client_note_role(struct client *client, uint8_t node, bool leads)
     raft_set *followers = &client->news.followers;
     bool has_begun = leads && set_has(*followers, node);
     *followers = leads ? *followers & ~set_of(node) : *followers | set_of(node);
+    if (!leads && node == client->named_leader) {
+        client->named_leader = 0;
+    }
     return has_begun;
 }
 
@@ -171,6 +183,7 @@ void client_follow_successor(struct client *client)
         client->counters.successors += news->successor != client_leader(client) || news->is_awaited;
         news->is_awaited = false;
         client_set_leader(client, news->successor);
+        client->named_leader = news->successor;
         news->term = news->successor_term;
     }
     news->successor_term = relation == LOG_UNKNOWN ? news->successor_term : 0;

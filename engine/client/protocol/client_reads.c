@@ -139,6 +139,25 @@ static uint64_t timeout_ns(const struct client *client, const struct open_read *
     return read->sent_ns + round_trip_patience_ns(&read->trip, client->config.read_timeout_ns);
 }
 
+uint64_t client_log_end(const struct client *client)
+{
+    const struct known_end *end = &client->end;
+    return end->log != 0 && end->log == client_log_number(client) ? end->offset : UINT64_MAX;
+}
+
+/* A follower, a new leader or a late frame may name an earlier end. That counts only if it was
+ * confirmed as the end after `proven_ns`, because the log has then lost records. */
+static void
+note_end(struct client *client, const struct client_read_result *result, uint64_t proven_ns)
+{
+    struct known_end *end = &client->end;
+    const uint64_t offset = result->reply.committed_offset;
+    if (result->log != 0 &&
+        (offset > end->offset || result->log != end->log || proven_ns > end->raised_ns)) {
+        *end = (struct known_end){result->log, offset, result->now_ns};
+    }
+}
+
 static void receive_read_reply(struct client *client,
                                struct read_lane *lane,
                                const struct wire_frame *frame,
@@ -147,6 +166,7 @@ static void receive_read_reply(struct client *client,
 {
     struct client_read_result result = result_of(client, frame, relation, now_ns);
     if (frame->read_reply.streamed) {
+        note_end(client, &result, 0);
         pass_to_stream(client, lane, &result);
         return;
     }
@@ -158,6 +178,9 @@ static void receive_read_reply(struct client *client,
     }
     if (read->to_leader) {
         (void)client_follow_hint(client, read->node, frame->read_reply.leader, now_ns);
+    }
+    if (frame->read_reply.status == WIRE_OK) {
+        note_end(client, &result, read->what.linearizable ? read->sent_ns : 0);
     }
     lane->read.expired.sent_ns = 0; /* This reply came in time, so the timeout is long enough. */
     round_trip_add(&lane->read.trip, now_ns - read->sent_ns);
@@ -213,6 +236,7 @@ static uint32_t poll_read(struct client *client, struct read_lane *lane, uint64_
     }
     if (!is_read_outdated(client, lane) && now_ns < timeout_ns(client, read)) {
         send_read(client, lane, now_ns);
+        client->counters.repeats++;
         if (read->to_leader) {
             client_note_probe(client, &read->probes, now_ns);
         } else {

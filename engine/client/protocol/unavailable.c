@@ -243,6 +243,11 @@ void unavailable_explain(const struct config *config,
                   "node %u at %s is not a member of the cluster, so it gets no records. Choose "
                   "another node from `thole member list -c %s`, or none",
                   unavailable->node, addresses, name_quoted(file).text);
+    } else if (unavailable->is_leaderless) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u at %s answers, but has no leader, so it gets no new records. See "
+                  "`thole status -c %s`, or choose no node",
+                  unavailable->node, addresses, name_quoted(file).text);
     } else if (unavailable->is_held && log_identity_answering(unavailable->log) != 0) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "nodes answer, but they have not confirmed the number of groups within %s, so "

@@ -27,6 +27,7 @@ struct unavailable {
     bool is_committing; /* The leader has just settled a request of this client's writer. */
     struct nic_address address; /* Where `node` was asked, if the file may lack it; or port 0. */
     bool is_outsider;           /* `node` is not a member. */
+    bool is_leaderless;         /* `node` answers, but names no leader. */
     bool has_key;               /* The client has a key, so nodes without keys do not answer it. */
     raft_set lacking_key;       /* These nodes have refused that key as unknown. */
     raft_set bypassing;         /* These nodes have NODE_MARK_BYPASS on this machine. */

@@ -99,6 +99,9 @@ struct fetch {
     uint64_t reply_mark;    /* That of the last reply, ... */
     uint64_t busy_mark;     /* ... and of the last one with WIRE_BUSY. */
     uint64_t now_ns;        /* The time of the current poll. */
+    /* The time in which a chosen node has neither sent records nor named a leader. */
+    uint64_t unserved_ns;
+    bool is_leaderless; /* That node answers, and its last reply has named no leader. */
     uint64_t begun_ns;
     uint64_t read_sent_ns;
     uint64_t successors;   /* The client's counter when the fetch last looked. */
@@ -144,6 +147,10 @@ uint64_t fetch_deadline_ns(const struct fetch *fetch);
 /* Whether the last poll had waited for the whole timeout without progress. The fetch continues if
  * it is polled again. */
 bool fetch_has_timed_out(const struct fetch *fetch);
+
+/* Whether the fetch has waited for CLIENT_CUT_OFF_NS: for a leader, or for a chosen node that is
+ * silent or has no leader itself. */
+bool fetch_is_cut_off(const struct fetch *fetch);
 
 /* Let the timeout begin anew. */
 void fetch_renew_timeout(struct fetch *fetch);
