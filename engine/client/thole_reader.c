@@ -141,6 +141,16 @@ copy_range(struct thole *client, const struct thole_range *given, struct thole_r
     return 0;
 }
 
+/* A program that sets only `last` or since_ns leaves 0 in `from`, and does not mean that offset. No
+ * record precedes the start of the log. */
+static uint64_t find_origin(const struct thole_range *range)
+{
+    if (range->last != 0 && (range->from == 0 || range->from == THOLE_START)) {
+        return THOLE_END;
+    }
+    return range->since_ns != 0 && range->from == 0 ? THOLE_START : range->from;
+}
+
 int thole_reader_open(struct thole *client,
                       const struct thole_range *range,
                       struct thole_reader **reader)
@@ -162,6 +172,7 @@ int thole_reader_open(struct thole *client,
     client->spare_count--;
     memset(opened, 0, offsetof(struct thole_reader, fetch));
     record_queue_init(&opened->queue, known.large ? &opened->large->queue : NULL);
+    known.from = find_origin(&known);
     opened->client = client;
     opened->range = known;
     opened->stale_name = "range.stale";

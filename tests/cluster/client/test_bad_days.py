@@ -24,7 +24,7 @@ from harness.processes import stat_fields
 WORKS = None
 START = "thole (start|status|check)"
 ROOM = "thole (trim|check)"
-SKIP = "Continue from there"
+ARCHIVE = "thole read --archive"
 STATE = "state file of a current copy"
 BACKUP = "thole restore"
 LOST = r"from offset \d+ .* last confirmed record"  # After a power cut, if it appends early.
@@ -39,10 +39,10 @@ TABLE = {
     programs.worker_in_python:  [WORKS, WORKS, ROOM, WORKS, WORKS, WORKS],
     programs.worker_in_rust:    [WORKS, WORKS, ROOM, WORKS, WORKS, WORKS],
     programs.append_command:    [START, WORKS, ROOM, WORKS, WORKS, START],
-    programs.tail_in_python:    [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
-    programs.tail_in_rust:      [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
-    programs.tail_in_go:        [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
-    programs.tail_in_java:      [WORKS, WORKS, WORKS, SKIP, WORKS, WORKS],
+    programs.tail_in_python:    [WORKS, WORKS, WORKS, ARCHIVE, WORKS, WORKS],
+    programs.tail_in_rust:      [WORKS, WORKS, WORKS, ARCHIVE, WORKS, WORKS],
+    programs.tail_in_go:        [WORKS, WORKS, WORKS, ARCHIVE, WORKS, WORKS],
+    programs.tail_in_java:      [WORKS, WORKS, WORKS, ARCHIVE, WORKS, WORKS],
     programs.threads_in_cpp:    [START, WORKS, ROOM, WORKS, WORKS, START],
     programs.threads_in_go:     [WORKS, WORKS, ROOM, WORKS, WORKS, WORKS],
     programs.threads_in_java:   [WORKS, WORKS, ROOM, WORKS, WORKS, WORKS],

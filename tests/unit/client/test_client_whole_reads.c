@@ -219,10 +219,31 @@ static void read_of_a_trimmed_period_fails_unless_it_accepts_that(void **state)
         {{.from = start, .since_ns = since_ns}, rest, 0},
         {{.from = THOLE_START, .since_ns = since_ns, .accept_trimmed = true}, rest, 0},
         {{.from = THOLE_START, .until_ns = wall_ns()}, rest, 0},
+        {{.since_ns = since_ns}, rest, -ERANGE},
+        {{.since_ns = since_ns, .accept_trimmed = true}, rest, 0},
+        {{.until_ns = wall_ns()}, 0, -ERANGE},
     };
     for (uint32_t i = 0; i < sizeof reads / sizeof reads[0]; i++) {
         expect_read(reads[i].range, reads[i].count, reads[i].result);
     }
+}
+
+static void range_with_only_last_or_since_means_the_same_after_a_trim(void **)
+{
+    const uint32_t count = 2 * SEGMENT_BYTES_MIN / THOLE_RECORD_BYTES_MAX;
+    append(count, THOLE_RECORD_BYTES_MAX);
+    pass(NS_PER_SEC);
+    const uint64_t since_ns = wall_ns() - NS_PER_SEC / 2;
+    append(5, 1);
+    for (uint32_t i = 0; i < 2; i++) {
+        expect_read((struct thole_range){.last = 3}, 3, 0);
+        expect_read((struct thole_range){.from = THOLE_START, .last = 3}, 3, 0);
+        expect_read((struct thole_range){.from = count + 4, .last = 3}, 4, 0);
+        expect_read((struct thole_range){.since_ns = since_ns}, 5, 0);
+        expect_read((struct thole_range){.last = 7, .since_ns = since_ns}, 5, 0);
+        assert_int_not_equal(trim(count), 0);
+    }
+    expect_read((struct thole_range){0}, 0, -ERANGE);
 }
 
 /* Each period begins at the log's first record. */
@@ -309,6 +330,8 @@ static void running_tail_needs_no_confirmation(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(range_with_only_last_or_since_means_the_same_after_a_trim,
+                                        open_world, close_world),
         cmocka_unit_test_setup_teardown(read_from_a_lagging_node_ends_early_only_if_it_is_stale,
                                         open_world, close_world),
         cmocka_unit_test_setup_teardown(only_a_stale_read_works_without_a_leader, open_world,
