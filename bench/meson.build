@@ -7,7 +7,7 @@ bench_sources = files(
   'result/cost.c', 'result/hlog.c', 'result/intervals.c', 'result/out_folder.c', 'result/pauses.c', 'result/report.c',
   'result/result.c', 'result/result_json.c', 'result/result_nodes.c', 'result/statistics.c', 'result/sum.c',
   'result/demo_answer.c', 'result/quorum_writes.c', 'result/stages.c', 'result/warmup.c',
-  'ports/free_ports.c', 'ports/ports.c', 'ports/veth.c',
+  'ports/ports.c', 'ports/veth.c',
   'load/backlog.c', 'load/driver.c', 'load/load.c', 'load/load_loop.c', 'load/port_set.c', 'load/record_payload.c',
   'load/ticker.c', 'load/turns.c', 'load/watcher.c',
   'verify/log_client.c', 'verify/log_file.c', 'verify/verifier.c', 'verify/verify.c', 'verify/verify_logs.c',

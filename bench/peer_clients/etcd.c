@@ -8,9 +8,9 @@
 #include "bench/load/record_payload.h"
 #include "bench/peer_clients/grpc.h"
 #include "bench/peer_clients/peer_group.h"
-#include "bench/ports/free_ports.h"
 #include "engine/base/min_max.h"
 #include "engine/os/file.h"
+#include "engine/tools/common/free_ports.h"
 
 #include <endian.h>
 #include <stdio.h>

@@ -3,10 +3,10 @@
  * Records that are due together share a request, up to a writer's share of those in flight.
  */
 #include "bench/peer_clients/peer_writers.h"
-#include "bench/ports/free_ports.h"
 #include "bench/targets/libraft_message.h"
 #include "engine/base/min_max.h"
 #include "engine/os/file.h"
+#include "engine/tools/common/free_ports.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,9 +5,9 @@
  */
 #define _GNU_SOURCE /* memmem(), memrchr(), strverscmp() */
 #include "bench/peer_clients/peer_writers.h"
-#include "bench/ports/free_ports.h"
 #include "engine/base/clock.h"
 #include "engine/os/file.h"
+#include "engine/tools/common/free_ports.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -6,8 +6,8 @@
  */
 #include "bench/load/record_payload.h"
 #include "bench/peer_clients/peer_group.h"
-#include "bench/ports/free_ports.h"
 #include "engine/base/min_max.h"
+#include "engine/tools/common/free_ports.h"
 
 #include <errno.h>
 #include <hiredis/hiredis.h>

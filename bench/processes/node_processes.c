@@ -2,11 +2,11 @@
 #include "bench/processes/node_processes.h"
 
 #include "bench/load/port_set.h"
-#include "bench/ports/free_ports.h"
 #include "engine/base/text/units.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
+#include "engine/tools/common/free_ports.h"
 #include "engine/tools/common/key_store.h"
 
 #include <errno.h>

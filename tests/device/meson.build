@@ -21,7 +21,7 @@ device_tests = {
   'nic_cards': [[net, threads], []],
   'nic_eal': [[net], []],
   'nic_pool': [[net, dpdk], []],
-  'free_ports': [[], ['../../bench/ports/free_ports.c']],
+  'free_ports': [[], ['../../engine/tools/common/free_ports.c']],
   'inbox': [[net, threads], []],
   'nic_capture': [[net, threads], []],
   'disk': [[storage, uring, threads, failing_ring, assert_mock], ['disk_fixture.c']],

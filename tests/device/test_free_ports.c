@@ -1,6 +1,6 @@
-/* test_free_ports.c: the ports of a benchmark's servers (bench/ports/free_ports.h). */
-#include "bench/ports/free_ports.h"
+/* test_free_ports.c: the ports of local servers (engine/tools/common/free_ports.h). */
 #include "engine/config/group.h"
+#include "engine/tools/common/free_ports.h"
 #include "tests/support/cmocka.h"
 
 #include <netinet/in.h>

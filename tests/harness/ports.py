@@ -10,7 +10,7 @@ GROUP_STEP = 100  # From a node's port in one group to that in the next.
 def reserve(port):
     """Claim a port against all other tests until this process ends; False if one has it already.
     The claim is a name in the abstract namespace, so the port itself stays free for a node.
-    Benchmarks claim their ports by the same names (bench/ports/free_ports.c)."""
+    Benchmarks claim their ports by the same names (engine/tools/common/free_ports.c)."""
     claim = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     try:
         claim.bind(f"\0thole-port-{port}")

@@ -1,5 +1,5 @@
 /* free_ports.c: see free_ports.h. */
-#include "bench/ports/free_ports.h"
+#include "engine/tools/common/free_ports.h"
 
 #include "engine/config/group.h"
 

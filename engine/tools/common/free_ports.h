@@ -5,8 +5,8 @@
  * The process also reserves them against other runs, until its next search or its end. Only one
  * thread may search at a time.
  */
-#ifndef BENCH_PORTS_FREE_PORTS_H
-#define BENCH_PORTS_FREE_PORTS_H
+#ifndef ENGINE_TOOLS_COMMON_FREE_PORTS_H
+#define ENGINE_TOOLS_COMMON_FREE_PORTS_H
 
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
