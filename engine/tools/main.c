@@ -26,6 +26,7 @@ static const struct {
     const char *task; /* NULL: the same as before. */
 } commands[] = {
     {&command_demo, "Try it"},
+    {&command_sandbox},
     {&command_doctor},
     {&command_version},
     {&command_init, "Run a cluster"},
@@ -220,7 +221,8 @@ static int run(const struct command *command, int argc, char **argv)
         return command_fail(&fault);
     }
     /* The exporter forks with open ports, and would keep a DPDK port from the application. */
-    if (command == &command_demo || command == &command_metrics || is_in_group(command, "bench") ||
+    if (command == &command_demo || command == &command_metrics || command == &command_sandbox ||
+        is_in_group(command, "bench") ||
         (is_in_group(command, "lab") && command != &command_lab_shell)) {
         command_net_ignore_variable(command->name);
     }

@@ -23,6 +23,7 @@ python_tests += {
   'cli_quickstart': ['test_quickstart.py', ['commands'], {'timeout': 1200}],
   'cli_readme': ['test_readme.py', ['default']],
   'cli_reference': ['test_reference.py', ['default']],
+  'cli_sandbox': ['test_sandbox.py', ['default', 'asan']],
   'cli_sessions': ['test_sessions.py', ['default', 'asan']],
   'cli_syscalls': ['test_syscalls.py', ['default']],
   'cli_dissector': ['test_dissector.py', ['tools'], {'args': [wire_frames]}],

@@ -23,7 +23,7 @@ COMMANDS = [["demo"], ["bench", "run"], ["bench", "sweep"], ["bench", "failover"
             ["upgrade"], ["trim"], ["sessions"], ["position"], ["metrics"],
             ["member", "list"], ["member", "add"], ["member", "promote"], ["member", "remove"],
             ["member", "replace"], ["member", "move"], ["member", "join"],
-            ["init"], ["key", "add"], ["key", "new"], ["key", "forget"],
+            ["init"], ["sandbox"], ["key", "add"], ["key", "new"], ["key", "forget"],
             ["archive", "write"], ["archive", "read"],
             ["completion"], ["config"], ["doctor"], ["net", "ls"], ["net", "show"],
             ["net", "stat"],

@@ -46,6 +46,7 @@ class Language(keys.Case):
         os.mkdir(self.path("newer"))
         if shutil.which("c++"):
             os.symlink(shutil.which("c++"), self.path("newer", "c++"))
+        os.symlink(harness.THOLE, self.path("newer", "thole"))  # For `thole sandbox`.
         keys.write(self.path("cluster.keys"), keys.ALL)  # For copies of a cluster's configuration.
         self.env = {**os.environ, "PKG_CONFIG_PATH": self.folder, "SOURCE": harness.REPOSITORY,
                     "LD_LIBRARY_PATH": f"{folder}:{JAR.parent}", "JAR": str(JAR),

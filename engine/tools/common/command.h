@@ -105,6 +105,7 @@ extern const struct command command_net_stat;
 extern const struct command command_position;
 extern const struct command command_read;
 extern const struct command command_restore;
+extern const struct command command_sandbox;
 extern const struct command command_sessions;
 extern const struct command command_start;
 extern const struct command command_status;

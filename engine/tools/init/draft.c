@@ -147,7 +147,9 @@ static void add_storage(struct draft *draft, const struct draft_request *request
     /* Metadata and free segments take most of a tiny log. */
     uint64_t example_bytes =
         size_bytes >= 16u << 20 ? size_bytes / 2 >> 20 << 20 : size_bytes / 8 >> 10 << 10;
-    add(draft, "\n[storage]\n# `thole format` allocates this for each log.\nsize = %s\n",
+    add(draft, "\n[storage]\n%s\nsize = %s\n",
+        request->is_in_memory ? "durability = memory"
+                              : "# `thole format` allocates this for each log.",
         units_exact_size(size_bytes, text));
     add(draft, "# A full log refuses appends, unless a retention deletes old records.\n");
     add(draft, "%sretention = %s\n", has_retention ? "" : "# ",

@@ -16,6 +16,7 @@ struct draft_request {
     uint64_t size_bytes;           /* 0: the default, like the next two. */
     uint64_t retention_bytes;
     uint32_t group_count;
+    bool is_in_memory; /* The nodes have no log on disk. */
 };
 
 struct draft {

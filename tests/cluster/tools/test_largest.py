@@ -13,7 +13,7 @@ MEMBERS = 16
 RECORD_BYTES = 1572840
 # These neither ask a running cluster nor read its files.
 UNRELATED = {"demo", "version", "completion", "key", "net ls", "net show", "floor", "lab", "report",
-             "compare", "init"}
+             "compare", "init", "sandbox"}
 
 
 class Largest(changing.Light):
