@@ -114,6 +114,7 @@ static enum wire_status refusal_of(enum thole_reason reason)
     case THOLE_MOVED:
     case THOLE_UNCONFIRMED:
     case THOLE_DIFFERS:
+    case THOLE_WITHDRAWN:
         break;
     }
     ASSERT(false); /* The sender uses no conditions, sequence numbers or batches. */

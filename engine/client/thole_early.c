@@ -1,6 +1,8 @@
 /* thole_early.c: the public library reports what has become of its early outcomes. */
 #include "engine/client/thole_internal.h"
 
+#include "engine/base/min_max.h"
+
 #include <errno.h>
 #include <inttypes.h>
 
@@ -56,18 +58,37 @@ int thole_fail_early(struct thole *client, int code, const char *cause)
                       early->failed_offset, early->failed_sequence, cause);
 }
 
+struct thole_loss thole_early_loss(struct thole *client)
+{
+    const struct writer_early *early = writer_early(client->writer);
+    const char *cause = early->failed_cause == WRITER_COPIED
+                            ? "they have stayed with the parent of this process"
+                            : thole_reason_name(thole_reason_of(early->failed_cause));
+    (void)thole_fail_early(client, -EIO, cause);
+    return (struct thole_loss){.sequence = early->failed_sequence,
+                               .detail = early->failed_offset,
+                               .count = early->failed - client->early_cleared,
+                               .outcome = THOLE_UNKNOWN,
+                               .reason = thole_reason_of(early->failed_state),
+                               .kind = THOLE_LOSS_EARLY,
+                               .has_unknown = true};
+}
+
+void thole_note_early_reported(struct thole *client, uint64_t failed_count)
+{
+    client->early_flushed = max_u64(failed_count, client->early_flushed);
+    if (!writer_is_stopped(client->writer)) {
+        client->early_cleared = client->early_flushed;
+    }
+}
+
 int thole_report_early(struct thole *client)
 {
     const struct writer_early *early = writer_early(client->writer);
     if (early->failed == client->early_cleared) {
         return 0;
     }
-    client->early_flushed = early->failed;
-    if (!writer_is_stopped(client->writer)) {
-        client->early_cleared = early->failed;
-    }
-    const char *cause = early->failed_cause == WRITER_COPIED
-                            ? "they have stayed with the parent of this process"
-                            : thole_reason_name(thole_reason_of(early->failed_cause));
-    return thole_fail_early(client, -EIO, cause);
+    (void)thole_early_loss(client);
+    thole_note_early_reported(client, early->failed);
+    return -EIO;
 }

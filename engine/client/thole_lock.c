@@ -87,6 +87,7 @@ uint32_t thole_lock_step(struct thole *client)
     enum lock_state before = lock->state;
     uint32_t work = lock_poll(lock, clock_now_ns());
     client->event_count += lock->state != before;
+    client->callers.acquisition_count += lock->state == LOCK_HELD && before != LOCK_HELD;
     return work;
 }
 
@@ -131,6 +132,8 @@ static int begin(struct thole *client, const char *name, uint64_t lease_ns)
         .timeout_ns = client->timeout_ns,
         .seed = thole_random(client),
     };
+    client->checks_appends = true;
+    client->callers.is_numbered = false;
     lock_acquire(lock, &config, name, clock_now_ns());
     return 0;
 }
@@ -175,6 +178,11 @@ __attribute__((noinline)) int thole_lock_left_ms(struct thole *client)
         return -ENOLCK;
     }
     return (int)(left_ns / NS_PER_MS);
+}
+
+uint64_t thole_tenure(const struct thole *client)
+{
+    return 1 + client->callers.acquisition_count;
 }
 
 int thole_unlock(struct thole *client)

@@ -20,6 +20,7 @@ static int (*const steps[])(struct thole_request *) = {
     [THOLE_TRIM] = request_trim,
     [THOLE_FORCE_TRIM] = request_trim,
     [THOLE_TRIM_UP_TO_READERS] = request_trim,
+    [THOLE_FLUSH] = request_flush,
 };
 
 /* Whether the verb may refer to the client's records, or takes its session from them. */
@@ -93,8 +94,11 @@ static uint32_t step(struct thole_request *request, uint64_t now_ns)
     if (request->begun_ns == 0) {
         uint64_t timeout_ns = request->query.timeout_ns;
         request->begun_ns = now_ns;
-        wait_limit_begin(&request->limit,
-                         timeout_ns != 0 ? timeout_ns : request->client->timeout_ns, now_ns);
+        if (timeout_ns == 0) {
+            timeout_ns =
+                request->query.verb == THOLE_FLUSH ? UINT64_MAX : request->client->timeout_ns;
+        }
+        wait_limit_begin(&request->limit, timeout_ns, now_ns);
     }
     wait_limit_poll(&request->limit, now_ns);
     enum request_phase before = request->phase;
@@ -125,9 +129,11 @@ uint64_t thole_requests_deadline_ns(const struct thole *client)
         if (request->result == -EINPROGRESS) {
             uint64_t limit_ns =
                 request->begun_ns == 0 ? 0 : wait_limit_deadline_ns(&request->limit, 0);
-            uint64_t survey_ns = survey_deadline_ns(&request->survey);
+            uint64_t own_ns = request->query.verb == THOLE_FLUSH
+                                  ? request_flush_deadline_ns(request)
+                                  : survey_deadline_ns(&request->survey);
             due_ns = min_u64(limit_ns, due_ns);
-            due_ns = min_u64(survey_ns, due_ns);
+            due_ns = min_u64(own_ns, due_ns);
         }
     }
     return due_ns;
@@ -171,6 +177,7 @@ begin(struct thole *client, const struct thole_query *query, struct thole_reques
         link = &(*link)->next;
     }
     *link = request;
+    request->flush.end = writer_accepted(client->writer);
     return 0;
 }
 
@@ -193,12 +200,41 @@ static void end(struct thole_request *request)
     *link = request->next;
 }
 
+static bool is_plain_flush(const struct thole_query *query)
+{
+    return query->verb == THOLE_FLUSH && query->timeout_ns == 0 && query->value == 0;
+}
+
+/* A request that will end together with this one. Thousands of callers may flush at once, and each
+ * request costs pages of memory, and time in each step. */
+static struct thole_request *find_equal(struct thole *client, const struct thole_query *query)
+{
+    struct thole_query known;
+    if (thole_struct_in("query", query, &known, offsetof(struct thole_query, reserved),
+                        &client->fault) != 0 ||
+        !is_plain_flush(&known)) {
+        return nullptr;
+    }
+    thole_check_fork(client);
+    struct thole_request *other = client->requests;
+    while (other != nullptr &&
+           !(other->flush.end == writer_accepted(client->writer) && is_plain_flush(&other->query) &&
+             other->result == -EINPROGRESS && other->mem.base != nullptr)) {
+        other = other->next;
+    }
+    return other;
+}
+
 int thole_request_begin(struct thole *client,
                         const struct thole_query *query,
                         struct thole_request **request)
 {
     struct mem mem;
-    *request = NULL;
+    *request = find_equal(client, query);
+    if (*request != nullptr) {
+        (*request)->flush.sharer_count++;
+        return 0;
+    }
     if (mem_open(&mem, sizeof **request) != 0) {
         return thole_fail(client, -ENOMEM, "no memory for a request");
     }
@@ -217,14 +253,14 @@ static bool request_finished(const struct thole *client, uint64_t events_before)
 {
     (void)events_before;
     const struct thole_request *request = client->awaited;
-    return request->result != -EINPROGRESS;
+    return request->result != -EINPROGRESS || request_flush_is_needless(request);
 }
 
 int thole_request_wait(struct thole_request *request, struct thole_answer *answer, int timeout_ms)
 {
     struct thole *client = request->client;
     int result = thole_run_for(client, request_finished, request, timeout_ms);
-    if (result == 0 && request->result != 0) {
+    if (result == 0 && request->result != 0 && request->result != -EINPROGRESS) {
         client->fault = request->fault;
         return request->result;
     }
@@ -250,7 +286,9 @@ void thole_requests_abandon(struct thole *client)
 
 void thole_request_close(struct thole_request *request)
 {
-    if (request != NULL) {
+    if (request != NULL && request->flush.sharer_count > 0) {
+        request->flush.sharer_count--;
+    } else if (request != NULL) {
         struct mem mem = request->mem;
         end(request);
         mem_close(&mem);

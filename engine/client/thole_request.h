@@ -14,6 +14,14 @@ enum request_phase {
     PHASE_ACTING,
 };
 
+/* What THOLE_FLUSH waits for. */
+struct flush_wait {
+    uint64_t end;              /* The final outcomes below this append number. */
+    uint64_t crowded_number;   /* The append number of a record that has found no room; 0: none. */
+    struct wait_limit crowded; /* How long presumed repeats wait for that record. */
+    uint64_t sharer_count;     /* The further calls of thole_request_begin() that have got it. */
+};
+
 struct thole_request {
     struct thole_request *next;
     struct thole *client;
@@ -23,6 +31,7 @@ struct thole_request {
     enum request_phase phase;
     int result;
     bool was_collected; /* The program has got the result. */
+    struct flush_wait flush;
     struct fault fault;
     struct thole_answer answer;
     uint64_t begun_ns;
@@ -51,5 +60,12 @@ int request_end_session(struct thole_request *request);
 int request_lock(struct thole_request *request);
 int request_unlock(struct thole_request *request);
 int request_trim(struct thole_request *request);
+int request_flush(struct thole_request *request);
+
+/* Whether this is a flush that the next step will end, because the client has nothing pending. */
+bool request_flush_is_needless(const struct thole_request *request);
+
+/* When request_flush() has work without an event, apart from its time limit. */
+uint64_t request_flush_deadline_ns(const struct thole_request *request);
 
 #endif

@@ -26,6 +26,9 @@ void thole_unproven_add(struct thole *client, const struct writer_repeat *repeat
 
 void thole_unproven_clear(struct thole *client)
 {
+    if (thole_uncompared(client) > 0) {
+        losses_decide(&client->callers.losses, false);
+    }
     client->repeats.unproven.sequence = 0;
     client->repeats.unproven.presumed_count = 0;
 }
@@ -102,7 +105,10 @@ static uint32_t publish(struct thole *client, uint64_t end)
         const struct thole_completion *done = &client->done[number & client->mask];
         if (done->outcome == THOLE_COMMITTED) {
             unproven->durable_sequence = done->sequence;
-            unproven->presumed_count += unproven->sequence != 0 && number >= unproven->number;
+            if (unproven->sequence != 0 && number >= unproven->number) {
+                unproven->presumed_count++;
+                thole_note_presumed(client, number);
+            }
         }
     }
     thole_publish_outcomes(client, end);

@@ -150,6 +150,7 @@ void writer_stop(struct writer *writer,
         number += span->count;
     }
     queue->sent = queue->tail;
+    writer->withdrawn.count = 0;
     writer->state = state_of_stop(writer, state);
     writer->request_head = writer->request_tail;
     writer->stop_status = status;
@@ -193,11 +194,6 @@ struct writer_outcome writer_refusal(const struct writer *writer)
 uint32_t writer_pending(const struct writer *writer)
 {
     return (uint32_t)(writer->queue.tail - writer->queue.head);
-}
-
-uint32_t writer_unanswered(const struct writer *writer)
-{
-    return (uint32_t)(writer->queue.tail - max_u64(writer->queue.head, writer->early_end));
 }
 
 uint64_t writer_durable(const struct writer *writer)
@@ -272,6 +268,29 @@ static uint32_t report(struct writer *writer, uint32_t count, writer_done done, 
     return outcomes;
 }
 
+__attribute__((cold, noinline)) uint32_t writer_report_withdrawn(struct writer *writer,
+                                                                 writer_done done,
+                                                                 void *context)
+{
+    struct writer_queue *queue = &writer->queue;
+    if (queue->head != queue->sent) {
+        return 0;
+    }
+    while (writer_next_is_withdrawn(writer)) {
+        const uint32_t count = writer_span_at(writer, queue->sent)->count;
+        queue->sent += count;
+        writer->withdrawn.count -= count;
+    }
+    struct writer_outcome outcome = {.first_number = queue->head, .result = WRITER_WITHDRAWN};
+    while (queue->head < queue->sent) {
+        outcome.count += writer_queue_pop(queue);
+    }
+    if (outcome.count > 0) {
+        done(context, &outcome);
+    }
+    return outcome.count > 0;
+}
+
 static bool is_final(const struct writer *writer, const struct writer_request *request)
 {
     return request->pending == 0 && request->full == 0 &&
@@ -292,6 +311,8 @@ uint32_t writer_report_settled(struct writer *writer, writer_done done, void *co
     }
     if (writer_is_stopped(writer)) {
         outcomes += report(writer, writer_pending(writer), done, context);
+    } else if (UNLIKELY(writer->withdrawn.count != 0)) {
+        outcomes += writer_report_withdrawn(writer, done, context);
     }
     return outcomes;
 }

@@ -177,6 +177,7 @@ void writers_check_outcomes(struct writers *f, uint32_t number)
             break;
         case WRITER_REJECTED:
         case WRITER_UNSENT:
+        case WRITER_WITHDRAWN:
             assert_false(present[i]);
             break;
         case WRITER_UNKNOWN:

@@ -474,6 +474,42 @@ static void reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush(void 
     assert_int_equal(thole_flush(client), 0);
 }
 
+static struct thole_loss flush_of(uint64_t caller, int expected)
+{
+    const struct thole_query query = {sizeof query, .verb = THOLE_FLUSH};
+    struct thole_loss loss = {sizeof loss, caller};
+    assert_int_equal(thole_ask(client, &query, nullptr), 0);
+    assert_int_equal(thole_get_losses(client, &loss, false), expected);
+    thole_release_losses(client, caller, loss.mark);
+    return loss;
+}
+
+static void failed_record_counts_for_all_until_the_reopen_and_then_for_its_caller(void **state)
+{
+    (void)state;
+    struct thole_loss loss = {sizeof loss, 1};
+    thole_set_caller(client, 1, 0);
+    (void)append_early(1);
+    assert_int_equal(thole_get_losses(client, &loss, false), 0);
+    assert_int_equal(thole_get_losses(client, &loss, true), -EIO);
+    assert_int_equal(loss.kind, THOLE_LOSS_PENDING);
+    hold_disks(false);
+    (void)flush_of(1, 0);
+    thole_set_caller(client, 2, 0);
+    assert_int_equal(append_early(1), 1);
+    assert_int_equal(flush_of(3, -EIO).reason, THOLE_UNCONFIRMED);
+    assert_int_equal(flush_of(3, -EIO).kind, THOLE_LOSS_EARLY);
+    assert_int_equal(thole_reopen(client), 0);
+    (void)flush_of(3, 0);
+    (void)flush_of(1, 0);
+    loss = flush_of(2, -EIO);
+    assert_int_equal(loss.kind, THOLE_LOSS_EARLY);
+    assert_int_equal(loss.detail, 1);
+    assert_non_null(strstr(thole_error_text(client), "offset 1 "));
+    (void)flush_of(2, 0);
+    assert_int_equal(thole_flush(client), 0);
+}
+
 /* ---- Records that the client gives up. ---- */
 
 static enum thole_reason stop_reason(void)
@@ -566,6 +602,7 @@ int main(void)
         EARLY_TEST(request_that_is_restored_in_parts_fails_from_its_first_moved_record),
         EARLY_TEST(failed_record_prevents_trims_and_positions_until_the_session_is_reopened),
         EARLY_TEST(reopen_does_not_hide_an_unconfirmed_record_from_the_next_flush),
+        EARLY_TEST(failed_record_counts_for_all_until_the_reopen_and_then_for_its_caller),
         EARLY_TEST(timeout_is_ordinary_only_without_an_unconfirmed_record),
         EARLY_TEST(no_cause_but_a_fence_hides_an_unconfirmed_record),
     };

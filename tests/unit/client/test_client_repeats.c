@@ -429,6 +429,57 @@ static void more_trimmed_repeats_than_the_client_holds_depend_on_the_last_ones(v
     }
 }
 
+static struct thole_loss flush_of(uint64_t caller)
+{
+    const struct thole_query query = {sizeof query, .verb = THOLE_FLUSH};
+    struct thole_loss loss = {sizeof loss, caller};
+    assert_int_equal(thole_ask(client, &query, nullptr), 0);
+    const int result = thole_get_losses(client, &loss, false);
+    assert_int_equal(result, loss.count > 0 ? -EIO : 0);
+    thole_release_losses(client, caller, loss.mark);
+    return loss;
+}
+
+static void presumed_repeat_is_a_loss_of_its_caller_unless_a_later_one_matches(void **state)
+{
+    (void)state;
+    trim(true);
+    for (uint32_t end = KEPT; end <= KEPT + 1; end++) {
+        open_client("orders", CHECK, KEPT - 2);
+        thole_presume_repeats(client);
+        thole_set_caller(client, 1, 0);
+        assert_int_equal(append_and_wait(KEPT - 2), THOLE_COMMITTED);
+        thole_set_caller(client, 2, 0);
+        append(KEPT - 1, end, 0);
+        assert_int_equal(flush_of(2).count, end == KEPT ? 2 : 0);
+        assert_int_equal(flush_of(3).count, end == KEPT ? 2 : 0);
+        thole_release(client, UINT64_MAX);
+        assert_int_equal(thole_reopen(client), 0);
+        assert_int_equal(flush_of(2).count, 0);
+        assert_int_equal(flush_of(1).kind == THOLE_LOSS_REPEATS, end == KEPT);
+        assert_int_equal(flush_of(1).count, 0);
+    }
+}
+
+static void flush_request_ends_the_repeats_also_if_a_record_has_found_no_room(void **state)
+{
+    (void)state;
+    trim(true);
+    records_max = 100;
+    for (uint32_t is_crowded = 0; is_crowded <= 1; is_crowded++) {
+        open_client("orders", CHECK, 1);
+        thole_set_caller(client, 1, 0);
+        append(1, 1 + records_max, 0);
+        assert_int_equal(is_crowded ? thole_append(client, "", 0, 0) : -EAGAIN, -EAGAIN);
+        const uint64_t begun_ns = w->now_ns;
+        const struct thole_loss loss = flush_of(1);
+        assert_int_equal(w->now_ns - begun_ns > TIMEOUT_MS * NS_PER_MS, is_crowded);
+        assert_int_equal(loss.kind, is_crowded ? THOLE_LOSS_REPEATS : THOLE_LOSS_APPEND);
+        assert_int_equal(loss.count, records_max);
+        assert_int_equal(thole_stop_reason(client), THOLE_DIFFERS);
+    }
+}
+
 #define REPEATS_TEST(name) ((struct CMUnitTest){#name, name, begin, end, NULL})
 
 int main(void)
@@ -450,6 +501,8 @@ int main(void)
         REPEATS_TEST(session_whose_records_are_all_trimmed_presumes_and_appends_nothing),
         REPEATS_TEST(program_that_waits_for_each_outcome_succeeds_only_after_a_match),
         REPEATS_TEST(more_trimmed_repeats_than_the_client_holds_depend_on_the_last_ones),
+        REPEATS_TEST(presumed_repeat_is_a_loss_of_its_caller_unless_a_later_one_matches),
+        REPEATS_TEST(flush_request_ends_the_repeats_also_if_a_record_has_found_no_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
