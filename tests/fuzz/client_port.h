@@ -46,6 +46,7 @@ struct port {
     uint32_t sent_count; /* The frames that the client has offered. */
     bool has_forged;     /* The client has got a frame that no node has sent. */
     struct trap traps[PORT_TRAPS];
+    uint32_t trap_count; /* Of all that were set. */
     struct port_queue to_nodes;
     struct port_queue to_client;
     uint8_t last_header[WIRE_HEADER_BYTES]; /* Of the latest frame of a node. */

@@ -4,7 +4,8 @@
  * thole.h, time, traps for frames (client_port.h), and events in the cluster (client_nodes.h).
  *
  * For any input, each record has one outcome, in order. A reader returns each offset once. A poll
- * sends a bounded number of frames. Every call ends in time, also if the nodes fall silent.
+ * sends a bounded number of frames. Every call ends in time, also if the nodes fall silent. No
+ * verdict hides a failed append from its caller.
  *
  * While no frame is forged, all results must also agree with the log. A committed record is at its
  * offset, a refused one is nowhere, and none is there twice. A reader returns the stored records.
@@ -12,8 +13,8 @@
  * and the client can append again.
  */
 #include "engine/base/time/units.h"
-#include "engine/client/lock/lock.h"
 #include "engine/client/thole_embed.h"
+#include "tests/fuzz/client_mishaps.h"
 #include "tests/fuzz/client_nodes.h"
 #include "tests/fuzz/program.h"
 
@@ -25,13 +26,13 @@ constexpr uint32_t OPERATIONS_MAX = 48;
 constexpr uint32_t APPENDS_MAX = 4096;
 constexpr uint32_t READERS = 2;
 constexpr uint32_t REQUESTS = 2;
+constexpr uint32_t CALLERS = 3; /* With 0, which is no caller. */
 constexpr uint32_t COPIED_RECORDS = 5;
 constexpr uint64_t BEGIN_NS = 1000 * NS_PER_MS;
 constexpr uint64_t TIMEOUT_NS = 5000 * NS_PER_MS;
 constexpr uint8_t RUN_BIT = 0x80;     /* The event loop runs a little after the operation. */
 constexpr uint32_t SENT_MAX = 1024;   /* Frames of one poll: the largest window, and some more. */
 constexpr uint32_t TURNS_MAX = 20000; /* Of the event loop, to finish all work. */
-constexpr char SESSION[] = "fuzz";
 
 enum operation {
     OP_RUN,
@@ -63,6 +64,8 @@ struct append {
     uint32_t batch;    /* The number of the first record of its call, and the tag. */
     bool may_repeat;   /* An earlier record may have had its sequence number. */
     bool is_refused;
+    bool is_cancelled;
+    bool is_withdrawn;
 };
 
 struct reading {
@@ -76,6 +79,7 @@ struct reading {
 struct asking {
     struct thole_request *request;
     struct thole_query query;
+    uint32_t append_count; /* When it began, apart from those that were withdrawn since. */
 };
 
 static struct {
@@ -86,10 +90,11 @@ static struct {
     uint64_t acknowledged_end;
     bool may_repeat;
     bool uses_lock;
+    bool uses_callers;
+    bool has_loss[CALLERS]; /* Since its last verdict. */
     enum thole_reason last_reason;
     struct reading readings[READERS];
     struct asking askings[REQUESTS];
-    uint32_t trap_count;
 } program;
 
 static struct port port;
@@ -140,6 +145,8 @@ static void on_completion(void *, const struct thole_completion *done)
     ASSERT(is_stored == (done->reason == THOLE_NONE));
     ASSERT(is_stored ? done->sequence != 0 : thole_error_text(program.client)[0] != '\0');
     ASSERT(done->outcome != THOLE_REPLICATED || program.settings.ack == THOLE_ACK_EARLY);
+    ASSERT((done->reason == THOLE_WITHDRAWN) == append->is_withdrawn);
+    program.has_loss[append->batch % CALLERS] |= !is_stored && !append->is_cancelled;
     append->sequence = done->sequence;
     append->is_refused = done->outcome == THOLE_REFUSED;
     program.last_reason = done->reason;
@@ -229,6 +236,15 @@ static void collect_records(struct reading *reading)
     }
 }
 
+static void check_verdict(uint32_t caller)
+{
+    struct thole_loss loss = {sizeof loss, caller};
+    const int result = thole_get_losses(program.client, &loss, false);
+    ASSERT(result == -EIO || (result == 0 && !(program.uses_callers && program.has_loss[caller])));
+    thole_release_losses(program.client, caller, loss.mark);
+    program.has_loss[caller] = false;
+}
+
 static void collect_answer(struct asking *asking)
 {
     struct thole_answer answer = {.size = sizeof answer};
@@ -239,6 +255,10 @@ static void collect_answer(struct asking *asking)
         ASSERT(query->verb != THOLE_REWIND_POSITION || answer.value <= query->value);
         ASSERT(query->verb != THOLE_LOCK || answer.value % 2 == 1);
         ASSERT(query->verb < THOLE_TRIM || answer.value <= nodes_start());
+    }
+    if (result == 0 && asking->query.verb == THOLE_FLUSH) {
+        ASSERT(program.outcome_count >= asking->append_count);
+        check_verdict(1 + asking->append_count % (CALLERS - 1));
     }
     if (result != -EINPROGRESS) {
         thole_request_close(asking->request);
@@ -304,12 +324,6 @@ static bool is_waiting(bool has_nodes)
 
 /* ---- Operations. ---- */
 
-static uint64_t next_duration_ns(void)
-{
-    const uint64_t choice = next_number(1);
-    return (20'000ull << 2 * (choice & 7)) * (1 + (choice >> 3)); /* Up to 10 s. */
-}
-
 static uint32_t next_record_bytes(void)
 {
     const uint64_t choice = next_number(1);
@@ -335,6 +349,9 @@ static bool offer(const struct append *like, uint32_t count, bool is_batch)
         records[i] = (struct thole_data){&words[like->content + i], like->bytes};
     }
     struct thole *client = program.client;
+    if (program.uses_callers) {
+        thole_set_caller(client, first % CALLERS, first % 2 * thole_tenure(client));
+    }
     const int result = is_batch ? thole_append_batch(client, records, count, offset, first)
                        : offset == THOLE_ANY_OFFSET
                            ? thole_append(client, records->data, records->bytes, first)
@@ -362,10 +379,35 @@ static void operation_append(bool is_batch)
     }
 }
 
+/* Cancel the call of the record that many before the newest one. */
+static void cancel(uint32_t back)
+{
+    if (back >= program.append_count - program.outcome_count) {
+        return;
+    }
+    const uint32_t batch = appends[program.append_count - 1 - back].batch;
+    const bool is_withdrawn = thole_cancel(program.client, batch) == THOLE_REFUSED;
+    ASSERT(!is_withdrawn || !appends[batch].may_repeat || program.uses_lock);
+    for (uint32_t at = batch; at < program.append_count && appends[at].batch == batch; at++) {
+        appends[at].is_cancelled = true;
+        appends[at].is_withdrawn = is_withdrawn;
+    }
+}
+
 static void operation_withdraw(void)
 {
-    const uint32_t count = 1 + next_number(1) % 16;
+    const uint32_t choice = (uint32_t)next_number(1);
+    const uint32_t count = 1 + choice % 16;
+    if (choice >= 0x40) {
+        cancel(choice % 16);
+        cancel(choice / 8);
+        return;
+    }
     program.append_count -= thole_withdraw(program.client, count) == 0 ? count : 0;
+    for (uint32_t i = 0; i < REQUESTS; i++) {
+        program.askings[i].append_count =
+            min_u32(program.append_count, program.askings[i].append_count);
+    }
 }
 
 /* Open the session again, and perhaps repeat the latest calls under their numbers. */
@@ -442,6 +484,9 @@ static void operation_request(void)
     *query = (struct thole_query){.size = sizeof *query,
                                   .timeout_ns = TIMEOUT_NS,
                                   .verb = verbs[choice % (sizeof verbs / sizeof verbs[0])]};
+    query->verb =
+        query->verb == THOLE_GET_STATUS && (choice & 0x30) != 0 ? THOLE_FLUSH : query->verb;
+    asking->append_count = program.append_count;
     if (query->verb >= THOLE_GET_POSITION && query->verb <= THOLE_FORGET_POSITION) {
         query->name = readers[next_number(1) % NODES_READERS];
     } else if (query->verb == THOLE_END_SESSION || query->verb == THOLE_LOCK) {
@@ -451,91 +496,10 @@ static void operation_request(void)
         query->value = THOLE_LEASE_MIN_NS * (1 + next_number(1) % 16);
         program.uses_lock = true;
     } else if (query->verb == THOLE_SET_POSITION || query->verb == THOLE_REWIND_POSITION ||
-               query->verb >= THOLE_TRIM) {
+               (query->verb >= THOLE_TRIM && query->verb != THOLE_FLUSH)) {
         query->value = tweak(nodes_end() / 2);
     }
     (void)thole_request_begin(program.client, query, &asking->request);
-}
-
-static struct trap *next_trap(uint32_t kind_count)
-{
-    /* Forgeries use only the replies, which come first. */
-    static const uint8_t kinds[] = {
-        WIRE_REPLY,      WIRE_RECEIPT,        WIRE_READ_REPLY,     WIRE_OPEN_REPLY,
-        WIRE_READ_PROOF, WIRE_MEMBERS_REPLY,  WIRE_STATUS_REPLY,   WIRE_PATH_REPLY,
-        WIRE_TRIM_REPLY, WIRE_POSITION_REPLY, WIRE_SESSIONS_REPLY, 0,
-        WIRE_REQUEST,    WIRE_READ_RANGE,     WIRE_OPEN,           WIRE_READ};
-    struct trap *trap = &port.traps[program.trap_count++ % PORT_TRAPS];
-    *trap = (struct trap){.kind = kinds[next_number(1) % kind_count]};
-    const uint64_t choice = next_number(1);
-    trap->skip = (uint8_t)(choice % 16);
-    trap->count = (uint8_t)(1 + choice / 16 * (choice / 16));
-    return trap;
-}
-
-static void operation_trap(void)
-{
-    struct trap *trap = next_trap(16);
-    trap->action = (enum trap_action)(next_number(1) % TRAP_ADD);
-    trap->delay_ns = next_duration_ns();
-}
-
-static void operation_forgery(void)
-{
-    static const uint64_t limits[] = {0,          1,         2,         UINT16_MAX,
-                                      UINT32_MAX, INT32_MAX, INT64_MAX, INT64_MAX - 1};
-    struct trap *trap = next_trap(12);
-    const uint64_t choice = next_number(1);
-    const uint32_t number = (uint32_t)next_number(1);
-    trap->action = (choice & 4) == 0 ? TRAP_ADD : TRAP_SET;
-    trap->width_bytes = 8u >> choice % 4;
-    trap->at = (choice < 0xe0 ? WIRE_HEADER_BYTES : 0) + number * trap->width_bytes;
-    const uint64_t value = next_number(1);
-    trap->value = trap->action == TRAP_ADD ? (value & 1 ? ~(value / 2) : value / 2 + 1)
-                  : (choice & 8) == 0      ? value
-                                           : limits[value % 8];
-}
-
-static void operation_frame(void)
-{
-    uint8_t data[FRAME_BYTES_MAX];
-    const bool imitates = next_number(1) < 0xf0;
-    port_forge(&port, data, next_bytes(data, (uint32_t)next_number(2) % sizeof data), imitates);
-}
-
-static void operation_trouble(void)
-{
-    const uint64_t choice = next_number(1);
-    nodes_set_troubles(choice & 0x7f);
-    port.path_bytes = choice < 0x80 ? FRAME_BYTES_USUAL : ENTRY_FRAME_BYTES_MIN + 100;
-}
-
-static void operation_event(void)
-{
-    static const char *const sessions[] = {SESSION, LOCK_PREFIX "fuzz", LOCK_LEASE_PREFIX "fuzz"};
-    const uint64_t choice = next_number(1);
-    const uint8_t value = (uint8_t)next_number(1);
-    switch (choice % 6) {
-    case 0:
-        nodes_elect(value % (NODES_COUNT + 1));
-        break;
-    case 1:
-        nodes_restart(1 + value % NODES_COUNT, (value & 4) != 0);
-        break;
-    case 2:
-        nodes_trim(value);
-        break;
-    case 3:
-        nodes_append_others(value < 0xf0 ? value : 5000);
-        break;
-    case 4:
-        nodes_take_session(sessions[value % 3]);
-        break;
-    default:
-        if (value >= 0xc0) {
-            nodes_format();
-        }
-    }
 }
 
 static void operation(enum operation what)
@@ -564,19 +528,19 @@ static void operation(enum operation what)
         operation_request();
         break;
     case OP_TRAP:
-        operation_trap();
+        mishap_trap(&port);
         break;
     case OP_FORGERY:
-        operation_forgery();
+        mishap_forgery(&port);
         break;
     case OP_FRAME:
-        operation_frame();
+        mishap_frame(&port);
         break;
     case OP_TROUBLE:
-        operation_trouble();
+        mishap_trouble(&port);
         break;
     case OP_EVENT:
-        operation_event();
+        mishap_event();
         break;
     case OP_COUNT:
         break;
@@ -590,6 +554,7 @@ static void open_client(uint64_t choice)
     memset(&program, 0, sizeof program);
     port_open(&port, BEGIN_NS);
     nodes_open(&port);
+    program.uses_callers = (choice & 16) != 0;
     program.settings = (struct thole_settings){
         .session = (choice & 1) == 0 ? SESSION : nullptr,
         .memory_bytes = 3 << 20,
@@ -674,6 +639,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     if (!nodes_may_contradict()) {
         check_copies();
+    }
+    for (uint32_t caller = 1; caller < CALLERS; caller++) {
+        check_verdict(caller);
     }
     thole_close(program.client);
     port_close(&port);
