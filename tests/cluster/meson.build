@@ -11,6 +11,10 @@ file_copy = executable(
 forks = executable(
   'forks', 'client/forks.c', include_directories: include_directories('../../engine/client'), link_with: libthole,
 )
+table_driver = executable(
+  'driver', 'client/languages/driver.c',
+  include_directories: include_directories('../../engine/client'), link_with: libthole,
+)
 usual_send_buffer = shared_module(
   'usual_send_buffer', 'net/usual_send_buffer.c', name_prefix: '', override_options: gnu23 + ['b_sanitize=none'],
 )
@@ -128,6 +132,9 @@ python_tests += {
   'cluster_fingerprints': ['client/test_fingerprints.py', ['commands', 'asan']],
   'cluster_languages': ['client/test_languages.py', ['tools'], {'depends': java_targets}],
   'cluster_language_defaults': ['client/test_language_defaults.py', ['ci'], {'depends': java_targets, 'priority': 20}],
+  'cluster_language_table': ['client/test_language_table.py', ['ci'], {
+    'depends': [table_driver] + java_targets, 'priority': 20,
+  }],
   'cluster_whole_batches': ['python/test_whole_batches.py', ['ci']],
   'cluster_go_and_java': ['client/test_go_and_java.py', ['tools'], {'depends': installed_targets + java_targets, 'timeout': 900}],
   'cluster_bad_days': ['client/test_bad_days.py', ['tools'], {'depends': java_targets, 'priority': 10}],

@@ -6,6 +6,7 @@ This file has the names that most tests use. The other modules are imported by n
     help_texts               the commands and flags that `--help` shows
     cluster, changing        nodes as processes, with append() and read(); members that change
     keys, key_files          key files; clients with other keys than their cluster's
+    hosts                    nodes with host names, and an /etc/hosts of the test's own
     pods                     nodes that start unattended, with names and changing addresses
     records, library         commands that keep running; the Python binding
     archive                  archivers, and pieces that a test makes itself
