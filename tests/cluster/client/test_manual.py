@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 import textwrap
+from unittest import mock
 
 import harness
 from harness.cluster import Light
@@ -70,6 +71,9 @@ class Manual(Light):
                    lambda text: [sys.executable, "-c", PYTHON % textwrap.indent(text, "    ")])
 
     def test_c(self):
+        folder = os.path.dirname(os.path.abspath(harness.THOLE))  # For `thole sandbox`.
+        self.enterContext(mock.patch.dict(os.environ, PATH=f"{folder}:{os.environ['PATH']}"))
+
         def build(text):
             library = os.environ["THOLE_LIBRARY"]
             subprocess.run(["cc", "-Wall", "-Werror", "-I", INCLUDE, "-xc", "-", "-xnone", library,
