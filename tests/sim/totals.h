@@ -74,7 +74,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(library_locks_refused) X(library_unlocks) X(library_rewinds) X(library_forgettings)          \
     X(library_trims) X(library_trims_refused) X(library_forks) X(library_abandoned)                \
     X(library_sessions_inherited) X(library_awaited_records)                                       \
-    X(library_mistakes) X(library_denied) X(library_recalls)                                       \
+    X(library_mistakes) X(library_denied) X(library_recalls) X(library_losses)                     \
     X(examinations) X(examinations_cancelled) X(leaders_named) X(verdicts_healthy)                 \
     X(verdicts_unhealthy) X(verdicts_repeated) X(groups_confirmed) X(groups_refused)               \
     X(asks_cancelled) X(asks_timed_out) X(asked_reports) X(asked_histograms) X(asked_sessions)     \

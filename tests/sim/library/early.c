@@ -49,6 +49,7 @@ static void follow(struct library *library, const struct thole_session *session)
         }
         model->failure_epoch = session->epoch;
         model->is_unreported = true;
+        callers_note_early_failures(library, next, writing->confirmed + writing->failed);
         library->sim->totals->covers.library_early_failures++;
     }
     if (model->failure_incarnation == library->program->incarnation) {
