@@ -20,9 +20,9 @@ endif
 
 java_sources = files('src/module-info.java')
 foreach name : [
-  'Append', 'AppendFuture', 'Bounds', 'Callbacks', 'Client', 'Failure', 'FencedLock', 'Inbox', 'LogReader',
-  'LogRecord', 'Losses', 'Native', 'Outcome', 'Owner', 'Range', 'Reason', 'RefusedException', 'Request', 'Session',
-  'Settings', 'Task', 'TholeException', 'UnknownOutcomeException', 'Values', 'Writer', 'package-info',
+  'Append', 'AppendFuture', 'Bounds', 'Callbacks', 'Client', 'Failure', 'FencedLock', 'Inbox', 'Loader',
+  'LogReader', 'LogRecord', 'Losses', 'Native', 'Outcome', 'Owner', 'Range', 'Reason', 'RefusedException', 'Request',
+  'Session', 'Settings', 'Task', 'TholeException', 'UnknownOutcomeException', 'Values', 'Writer', 'package-info',
 ]
   java_sources += files('src/thole' / name + '.java')
 endforeach
@@ -38,6 +38,7 @@ thole_jar = custom_target(
 libthole_jni = shared_library(
   'thole-jni', 'native.c', thole_jar[1], include_directories: root, link_with: libthole,
   c_args: ['-isystem', jdk / 'include', '-isystem', jdk / 'include/linux', '-Wno-unused-parameter'],
+  link_args: '-Wl,-z,nodelete', # The copies of Loader.java need libthole after the first class loader has gone.
   install: true, install_dir: jni_folder, install_tag: 'java',
   install_rpath: get_option('prefix') == '/usr' ? '' : '$ORIGIN/..',
 )

@@ -1,11 +1,5 @@
 package thole;
 
-import java.io.IOException;
-import java.io.InputStream;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
-
 /** The functions of native.c. A negative result is an errno, and a handle is positive. */
 final class Native {
     static final int EPERM = 1;
@@ -30,32 +24,10 @@ final class Native {
     static final int OUTCOME_VALUES = 5;
 
     static {
-        load();
+        Loader.load();
     }
 
     private Native() {}
-
-    @SuppressWarnings("restricted")
-    private static void load() {
-        try {
-            System.loadLibrary("thole-jni");
-        } catch (UnsatisfiedLinkError missing) {
-            // Only Debian's own JDK searches Debian's folder for such libraries.
-            try (InputStream name = Native.class.getResourceAsStream("installed-library")) {
-                if (name == null) {
-                    throw missing;
-                }
-                Path library = Path.of(new String(name.readAllBytes(), StandardCharsets.UTF_8));
-                if (!Files.exists(library)) {
-                    throw missing;
-                }
-                System.load(library.toString());
-            } catch (IOException unreadable) {
-                missing.addSuppressed(unreadable);
-                throw missing;
-            }
-        }
-    }
 
     static native byte[] version();
 
