@@ -136,8 +136,12 @@ jlong Java_thole_Native_open(
         (*env)->SetByteArrayRegion(env, why, 0, bytes, (const jbyte *)error.text);
         return -error.code;
     }
-    thole_presume_repeats(client); /* append() waits. A flush and a close check the proof. */
     return handle_of(client);
+}
+
+void Java_thole_Native_presumeRepeats(JNIEnv *env, jclass type, jlong client)
+{
+    thole_presume_repeats(pointer_of(client));
 }
 
 void Java_thole_Native_close(JNIEnv *env, jclass type, jlong client)
@@ -343,8 +347,9 @@ jint Java_thole_Native_withdraw(JNIEnv *env, jclass type, jlong client, jint cou
 
 jlong Java_thole_Native_openReader(JNIEnv *env, jclass type, jlong client, jlongArray numbers)
 {
-    uint64_t values[11];
-    (*env)->GetLongArrayRegion(env, numbers, 0, 11, (jlong *)values);
+    uint64_t values[11] = {}; /* An older jar passes fewer. */
+    const jsize count = (*env)->GetArrayLength(env, numbers);
+    (*env)->GetLongArrayRegion(env, numbers, 0, count < 11 ? count : 11, (jlong *)values);
     if ((*env)->ExceptionCheck(env)) {
         return -EINVAL;
     }
@@ -358,11 +363,11 @@ jlong Java_thole_Native_openReader(JNIEnv *env, jclass type, jlong client, jlong
                                       .follow = values[6] != 0,
                                       .linearizable = values[7] != 0,
                                       .large = true,
-                                      .stale = values[8] != 0,
-                                      .accept_trimmed = values[9] != 0};
+                                      .stale = values[9] != 0,
+                                      .accept_trimmed = values[10] != 0};
     struct thole_reader *reader = NULL;
     int result = thole_reader_open(pointer_of(client), &range, &reader);
-    result = result != 0 ? result : thole_reader_expect(reader, values[10]);
+    result = result != 0 ? result : thole_reader_expect(reader, values[8]);
     if (result != 0) {
         thole_reader_close(reader);
         return result;

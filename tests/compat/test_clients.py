@@ -197,5 +197,20 @@ class Crate(Case):
                   **variables)
 
 
+class Jar(Case):
+    def test_its_tests_pass_with_todays_jni_library(self):
+        """An application bundles its jar, while the machine's packages are upgraded."""
+        java = self.source / "engine/java"
+        self.call("javac", "-J-XX:TieredStopAtLevel=1", "-d", self.folder,
+                  *java.glob("*/**/[A-Z]*.java"))
+        # Its other cases expect former defaults.
+        cases = ["aLockHasOneHolder", "batchesAndConditions", "readersByOffsetAndTime"]
+        said = self.call("java", "-Xcheck:jni", "--enable-native-access=ALL-UNNAMED",
+                         f"-Djava.library.path={harness.BUILD}/engine/java", "-cp", self.folder,
+                         "Cases", "Calls", *cases, THOLE=harness.THOLE,
+                         PYTHONPATH=str(Path(harness.REPOSITORY, "tests")))
+        self.assertEqual(said.splitlines(), [f"passed: {case}" for case in cases])
+
+
 if __name__ == "__main__":
     harness.main()

@@ -43,6 +43,8 @@ final class Native {
      */
     static native long open(byte[] texts, long[] numbers, byte[] why);
 
+    static native void presumeRepeats(long client);
+
     static native void close(long client);
 
     static native int setFirst(long client, long sequence);
@@ -103,7 +105,7 @@ final class Native {
 
     static native int withdraw(long client, int count);
 
-    /** The numbers are the members of struct thole_range except large, and a fingerprint. */
+    /** The numbers are those of Range.Field. */
     static native long openReader(long client, long[] numbers);
 
     /**

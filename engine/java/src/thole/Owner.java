@@ -62,6 +62,7 @@ final class Owner {
                 String text = "cannot open an eventfd (errno " + -wake + "). See `ulimit -n`";
                 throw new Failure(Reason.OTHER, text).toException();
             }
+            Native.presumeRepeats(client); // append() waits. A flush and a close check the proof.
             var owner = new Owner(client, wake, settings);
             if (settings.firstSequence() != 0) {
                 owner.check(Native.setFirst(client, settings.firstSequence())).get();

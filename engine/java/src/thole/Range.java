@@ -12,7 +12,7 @@ import java.time.Instant;
 public final class Range {
     /** In the order of Native.openReader(). */
     private enum Field {
-        FROM, LAST, COUNT, SINCE, UNTIL, NODE, FOLLOW, LINEARIZABLE, STALE, ACCEPT_TRIMMED, PREVIOUS
+        FROM, LAST, COUNT, SINCE, UNTIL, NODE, FOLLOW, LINEARIZABLE, PREVIOUS, STALE, ACCEPT_TRIMMED
     }
 
     private static final Range DEFAULTS = new Range(new long[Field.values().length]);
