@@ -20,9 +20,10 @@ endif
 
 java_sources = files('src/module-info.java')
 foreach name : [
-  'Append', 'AppendFuture', 'Bounds', 'Callbacks', 'Client', 'Failure', 'FencedLock', 'Inbox', 'Loader',
-  'LogReader', 'LogRecord', 'Losses', 'Native', 'Outcome', 'Owner', 'Range', 'Reason', 'RefusedException', 'Request',
-  'Session', 'Settings', 'Task', 'TholeException', 'UnknownOutcomeException', 'Values', 'Writer', 'package-info',
+  'Append', 'AppendFuture', 'Appender', 'Bounds', 'Callbacks', 'Client', 'Failure', 'FencedLock', 'Health', 'Inbox',
+  'Loader', 'LogReader', 'LogRecord', 'Native', 'Outcome', 'Owner', 'Range', 'Reason', 'RefusedException', 'Request',
+  'Session', 'Settings', 'Task', 'TholeException', 'UnknownOutcomeException', 'Values', 'WatchedFuture', 'Writer',
+  'package-info',
 ]
   java_sources += files('src/thole' / name + '.java')
 endforeach

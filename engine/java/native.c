@@ -188,11 +188,6 @@ void Java_thole_Native_early(JNIEnv *env, jclass type, jlong client, jlongArray 
     put_values(env, out, values, sizeof values);
 }
 
-jint Java_thole_Native_endRepeats(JNIEnv *env, jclass type, jlong client)
-{
-    return thole_end_repeats(pointer_of(client));
-}
-
 jlong Java_thole_Native_uncompared(JNIEnv *env, jclass type, jlong client)
 {
     return (jlong)thole_uncompared(pointer_of(client));
@@ -201,6 +196,20 @@ jlong Java_thole_Native_uncompared(JNIEnv *env, jclass type, jlong client)
 jint Java_thole_Native_lockLeftMs(JNIEnv *env, jclass type, jlong client)
 {
     return thole_lock_left_ms(pointer_of(client));
+}
+
+jlong Java_thole_Native_tenure(JNIEnv *env, jclass type, jlong client)
+{
+    return (jlong)thole_tenure(pointer_of(client));
+}
+
+void Java_thole_Native_health(JNIEnv *env, jclass type, jlong client, jlongArray out)
+{
+    struct thole_health health = {.size = sizeof health};
+    (void)thole_get_health(pointer_of(client), &health); /* Only a wrong size makes it fail. */
+    const uint64_t values[] = {health.silent_ns, health.queued_bytes, health.retransmissions,
+                               health.log_end,   health.leader,       health.is_cut_off};
+    put_values(env, out, values, sizeof values);
 }
 
 jbyteArray Java_thole_Native_errorText(JNIEnv *env, jclass type, jlong client)
@@ -280,22 +289,28 @@ void Java_thole_Native_endLookup(JNIEnv *env, jclass type, jlong client, jbyteAr
 
 /* ---- Appends. They never wait, so they may hold up the garbage collector. ---- */
 
-jint Java_thole_Native_append(
-    JNIEnv *env, jclass type, jlong client, jbyteArray record, jint bytes, jlong offset)
+jint Java_thole_Native_appendTagged(
+    JNIEnv *env, jclass type, jlong client, jbyteArray record, jlong offset, jlong tag)
 {
+    size_t bytes = (size_t)(*env)->GetArrayLength(env, record);
     void *data = (*env)->GetPrimitiveArrayCritical(env, record, NULL);
     if (data == NULL) {
         return -ENOMEM;
     }
-    int result =
-        offset < 0 ? thole_append(pointer_of(client), data, (size_t)bytes, 0)
-                   : thole_append_at(pointer_of(client), data, (size_t)bytes, (uint64_t)offset, 0);
+    int result = offset < 0 ? thole_append(pointer_of(client), data, bytes, (uint64_t)tag)
+                            : thole_append_at(pointer_of(client), data, bytes, (uint64_t)offset,
+                                              (uint64_t)tag);
     (*env)->ReleasePrimitiveArrayCritical(env, record, data, JNI_ABORT);
     return result;
 }
 
-jint Java_thole_Native_appendBatch(
-    JNIEnv *env, jclass type, jlong client, jbyteArray joined, jlongArray layout, jlong offset)
+jint Java_thole_Native_appendBatchTagged(JNIEnv *env,
+                                         jclass type,
+                                         jlong client,
+                                         jbyteArray joined,
+                                         jlongArray layout,
+                                         jlong offset,
+                                         jlong tag)
 {
     static_assert(sizeof(struct thole_data) == 2 * sizeof(jlong) &&
                       offsetof(struct thole_data, bytes) == sizeof(jlong),
@@ -311,7 +326,8 @@ jint Java_thole_Native_appendBatch(
         for (size_t i = 0, at = 0; i < count; at += list[i++].bytes) {
             list[i].data = data + at;
         }
-        result = thole_append_batch(pointer_of(client), list, count, (uint64_t)offset, 0);
+        result =
+            thole_append_batch(pointer_of(client), list, count, (uint64_t)offset, (uint64_t)tag);
         (*env)->ReleasePrimitiveArrayCritical(env, joined, data, JNI_ABORT);
     }
     (*env)->ReleasePrimitiveArrayCritical(env, layout, list, 0);
@@ -333,14 +349,54 @@ jint Java_thole_Native_nextOutcomes(JNIEnv *env, jclass type, jlong client, jlon
     return count;
 }
 
-jint Java_thole_Native_unsent(JNIEnv *env, jclass type, jlong client)
+jint Java_thole_Native_cancel(JNIEnv *env, jclass type, jlong client, jlong tag)
 {
-    return (jint)thole_unsent(pointer_of(client));
+    return (jint)thole_cancel(pointer_of(client), (uint64_t)tag);
 }
 
-jint Java_thole_Native_withdraw(JNIEnv *env, jclass type, jlong client, jint count)
+/* ---- Callers and their losses ---- */
+
+void Java_thole_Native_setCaller(JNIEnv *env, jclass type, jlong client, jlong caller, jlong tenure)
 {
-    return thole_withdraw(pointer_of(client), (uint32_t)count);
+    thole_set_caller(pointer_of(client), (uint64_t)caller, (uint64_t)tenure);
+}
+
+void Java_thole_Native_notice(JNIEnv *env, jclass type, jlong client, jlong tag)
+{
+    thole_notice(pointer_of(client), (uint64_t)tag);
+}
+
+jint Java_thole_Native_addLoss(
+    JNIEnv *env, jclass type, jlong client, jlongArray numbers, jbyteArray why)
+{
+    uint64_t values[6];
+    (*env)->GetLongArrayRegion(env, numbers, 0, 6, (jlong *)values);
+    jbyte *text = (*env)->ExceptionCheck(env) ? NULL : (*env)->GetByteArrayElements(env, why, NULL);
+    if (text == NULL) {
+        return -ENOMEM;
+    }
+    const struct thole_loss loss = {.size = sizeof loss,
+                                    .caller = values[0],
+                                    .tag = values[1],
+                                    .sequence = values[2],
+                                    .detail = values[3],
+                                    .outcome = values[4] != 0 ? THOLE_UNKNOWN : THOLE_REFUSED,
+                                    .code = (int)values[5]};
+    int result = thole_add_loss(pointer_of(client), &loss, (const char *)text);
+    (*env)->ReleaseByteArrayElements(env, why, text, JNI_ABORT);
+    return result;
+}
+
+jint Java_thole_Native_takeLosses(
+    JNIEnv *env, jclass type, jlong client, jlong caller, jboolean is_closing, jlongArray out)
+{
+    struct thole_loss loss = {.size = sizeof loss, .caller = (uint64_t)caller};
+    int result = thole_get_losses(pointer_of(client), &loss, is_closing);
+    thole_release_losses(pointer_of(client), (uint64_t)caller, loss.mark);
+    const uint64_t values[] = {loss.kind,        loss.reason,   (uint64_t)loss.code,
+                               loss.has_unknown, loss.sequence, loss.detail};
+    put_values(env, out, values, sizeof values);
+    return result;
 }
 
 /* ---- Readers ---- */
@@ -441,4 +497,28 @@ jlong Java_thole_Native_checkRequest(JNIEnv *env, jclass type, jlong request)
 void Java_thole_Native_closeRequest(JNIEnv *env, jclass type, jlong request)
 {
     thole_request_close(pointer_of(request));
+}
+
+/* ---- Only the jar of 0.9.0 calls these. ---- */
+
+jint Java_thole_Native_append(
+    JNIEnv *env, jclass type, jlong client, jbyteArray record, jint bytes, jlong offset)
+{
+    return Java_thole_Native_appendTagged(env, type, client, record, offset, 0);
+}
+
+jint Java_thole_Native_appendBatch(
+    JNIEnv *env, jclass type, jlong client, jbyteArray joined, jlongArray layout, jlong offset)
+{
+    return Java_thole_Native_appendBatchTagged(env, type, client, joined, layout, offset, 0);
+}
+
+jint Java_thole_Native_unsent(JNIEnv *env, jclass type, jlong client)
+{
+    return (jint)thole_unsent(pointer_of(client));
+}
+
+jint Java_thole_Native_withdraw(JNIEnv *env, jclass type, jlong client, jint count)
+{
+    return thole_withdraw(pointer_of(client), (uint32_t)count);
 }

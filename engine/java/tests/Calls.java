@@ -5,6 +5,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -261,6 +262,17 @@ final class Calls extends Cases {
         equal(log.append(EMPTY, LONG), 0);
         equal(stored(), List.of());
         fails(Reason.DENIED, () -> readAll(open(settings.groupCount(3)), Range.all()));
+    }
+
+    public void printedSettingsAndClientsShowNoKey() throws Exception {
+        start();
+        String key = tell("key writer");
+        String secret =
+            Collections.max(List.of(key.split(" ")), Comparator.comparing(String::length));
+        Client log = connected(settings.key(key));
+        var wrong = fails(Reason.INVALID, () -> open(settings.key(key + " nonsense")));
+        String shown = List.of(settings.key(key), log, log.health(), wrong).toString();
+        check(secret.length() > 30 && !shown.contains(secret.substring(10, 26)), "no key shows");
     }
 
     public void aHostNameNeedsNoConfiguration() throws Exception {

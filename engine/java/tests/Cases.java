@@ -12,6 +12,7 @@ import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.FutureTask;
 import thole.Client;
@@ -37,6 +38,7 @@ abstract class Cases {
         void run() throws Exception;
     }
 
+    String config;
     Settings settings;
     private final List<Client> clients = new ArrayList<>();
     private Process cluster;
@@ -68,7 +70,8 @@ abstract class Cases {
             .redirectError(ProcessBuilder.Redirect.INHERIT).start();
         commands = new PrintStream(cluster.getOutputStream(), true, UTF_8);
         replies = cluster.inputReader();
-        settings = Settings.file(Path.of(replies.readLine()));
+        config = replies.readLine();
+        settings = Settings.file(Path.of(config));
     }
 
     String tell(String command) throws IOException {
@@ -106,6 +109,34 @@ abstract class Cases {
         log.append(bytes("first"), LONG);
         log.flush(LONG);
         return log;
+    }
+
+    /** Sends a record that keeps the client from sending later ones in an outage. */
+    CompletableFuture<Long> behindACondition(Client log) throws Exception {
+        tell("pause");
+        var future = log.sendAt(bytes("sent"), 1, LONG);
+        unknown(Reason.TIMED_OUT, () -> log.flush(SOON));
+        return future;
+    }
+
+    /** Returns a client whose record at offset 1 is acknowledged, but on no disk. */
+    Client withEarlyRecord() throws Exception {
+        start("count=2");
+        Client log = connected(settings.ack(Settings.Ack.EARLY).session("s"));
+        tell("hold_disks");
+        equal(log.append(bytes("early"), LONG), 1);
+        unknown(Reason.TIMED_OUT, () -> log.flush(SOON));
+        return log;
+    }
+
+    /** Starts the main method of a class in a JVM like this one. */
+    static Process java(Class<?> main, String... words) throws IOException {
+        var command = new ArrayList<>(List.of("env", "--default-signal=INT",
+            System.getProperty("java.home") + "/bin/java", "-Xcheck:jni",
+            "--enable-native-access=ALL-UNNAMED", "-cp", System.getProperty("java.class.path"),
+            main.getName()));
+        command.addAll(List.of(words));
+        return new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT).start();
     }
 
     List<String> stored() throws TholeException {

@@ -26,14 +26,6 @@ final class Outages extends Cases {
     private final Map<String, Long> offsets = new ConcurrentHashMap<>();
     private final Set<String> refusals = ConcurrentHashMap.newKeySet();
 
-    /** Sends a record that keeps the client from sending later ones in an outage. */
-    private CompletableFuture<Long> behindACondition(Client log) throws Exception {
-        tell("pause");
-        var future = log.sendAt(bytes("sent"), 1, LONG);
-        unknown(Reason.TIMED_OUT, () -> log.flush(SOON));
-        return future;
-    }
-
     public void aTimeoutOrCancelWithdrawsOnlyItsUnsentRecord() throws Exception {
         start();
         Client log = connected(settings);
@@ -142,16 +134,6 @@ final class Outages extends Cases {
         log.append(EMPTY, LONG);
         tell("pause");
         log.close();
-    }
-
-    /** Returns a client whose record at offset 1 is acknowledged, but on no disk. */
-    private Client withEarlyRecord() throws Exception {
-        start("count=2");
-        Client log = connected(settings.ack(Settings.Ack.EARLY).session("s"));
-        tell("hold_disks");
-        equal(log.append(bytes("early"), LONG), 1);
-        unknown(Reason.TIMED_OUT, () -> log.flush(SOON));
-        return log;
     }
 
     public void anEarlyRecordOutlastsAPowerCut() throws Exception {

@@ -47,7 +47,7 @@ func main() {
 }
 """
 JAVA_TAIL = """
-import java.time.temporal.ChronoUnit;
+import java.time.Duration;
 import java.util.function.Consumer;
 import thole.*;
 class Tail {

@@ -15,6 +15,27 @@ from harness.languages import ENGINE, JAR, Language, first_program
 from harness.library import thole
 
 JAVA_TESTS = ENGINE / "java/tests"
+JAVA_PAGE = """
+import java.lang.ProcessBuilder.Redirect;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Consumer;
+import thole.*;
+class Page {
+    @interface Test {}
+    static void assertEquals(Object wanted, Object got) {
+        if (!wanted.equals(got)) throw new AssertionError(got);
+    }
+    %s
+    public static void main(String[] words) throws Exception {
+        new Page().anOrderComesBack();
+        try (var log = Client.open(Settings.file(Path.of(words[0])))) {
+            lead(log, List.of("order".getBytes()));
+        }
+    }
+}
+"""
 
 
 class Toolchains(Language):
@@ -111,10 +132,53 @@ class Java(Toolchains):
     def test_its_outages_pass_with_the_checks_of_jni(self):
         self.run_tests("Outages")
 
+    def test_its_callers_pass_with_the_checks_of_jni(self):
+        self.run_tests("Callers")
+
     def test_its_tests_pass_with_the_virtual_threads_of_a_newer_jdk(self):
         self.prefer_newer("java")
         self.run_tests("Calls")
         self.run_tests("Outages")
+        self.run_tests("Callers")
+        self.test_further_class_loaders_load_a_private_copy()
+
+    def deploy(self, config, temporary, prefix=""):
+        """Returns what each of three class loaders says."""
+        return self.shell(f"{prefix} java -Xcheck:jni --enable-native-access=ALL-UNNAMED "
+                          f"'-Djava.io.tmpdir={self.path(temporary)}' Deployments '{JAR}' "
+                          f"'{config}'").stdout.splitlines()
+
+    def assert_only_the_first_loads(self, said):
+        self.assertRegex(said[0], r"^\d+$")
+        self.assertEqual([bool(re.match("java.lang.UnsatisfiedLinkError: .*shared folder", line))
+                          for line in said[1:]], [True, True], said)
+
+    def test_further_class_loaders_load_a_private_copy(self):
+        self.shell(f"javac -cp '{JAR}' -d . '{JAVA_TESTS}/Deployments.java' && "
+                   "mkdir -m 1777 sticky && mkdir -m 777 open && mkdir -m 700 open/own")
+        config = self.healthy(count=1)[0].path
+        self.assertEqual(self.deploy(config, "sticky"), ["0", "1", "2"])
+        self.assert_only_the_first_loads(self.deploy(config, "open/own"))
+        self.assertEqual(os.listdir(self.path("sticky")) + os.listdir(self.path("open/own")), [])
+
+    def test_a_folder_that_takes_no_copy_names_the_remedy(self):
+        apart = " ".join(harness.OWN_MOUNTS)
+        if self.shell(f"{apart} mount -t tmpfs none tmp || echo no").stdout:
+            self.skipTest("cannot mount a tmpfs here")
+        self.shell(f"javac -cp '{JAR}' -d . '{JAVA_TESTS}/Deployments.java'")
+        config = self.healthy(count=1)[0].path
+        for option in "ro", "noexec":
+            mount = f"""{apart} sh -c 'mount -t tmpfs -o {option} none tmp && exec "$@"' sh"""
+            self.assert_only_the_first_loads(self.deploy(config, "tmp", mount))
+
+    def test_the_manuals_lock_and_unit_test_run(self):
+        page = Path(harness.REPOSITORY, "docs/coding/java.md").read_text()
+        methods = "".join(re.findall("(?s)```java\n((?:static|@Test).*?)```", page))
+        Path(self.path("Page.java")).write_text(JAVA_PAGE % methods)
+        made, _ = self.healthy(count=1)
+        self.shell(f"java -cp '{JAR}' Page.java '{made.path}'")
+        with thole.Client(made.path) as log:
+            self.assertEqual([record.data for record in log.read(0)], [b"order"])
 
     def test_the_manuals_program_runs_with_the_installed_jar(self):
         jar = Path(self.install(), "share/java/thole.jar")
@@ -126,7 +190,7 @@ class Java(Toolchains):
             self.assertIn(f"<version>{thole.version()}<",
                           content.read("META-INF/maven/thole/thole/pom.xml").decode())
         said = self.shell(f"java '-Djava.library.path={Path(library).parent}' -p '{jar}' "
-                          "--add-modules thole Hello.java", cwd="user")
+                          "--add-modules thole --enable-native-access=thole Hello.java", cwd="user")
         self.assertEqual(said.stdout, "durable at 0\n")
 
 

@@ -15,6 +15,8 @@ final class Append {
     // These do not change once the append is in the inbox.
     final long[] layout; // That of Native.appendBatch(), or null for one record.
     final long condition;
+    final long caller = Owner.caller();
+    long tenure;
     CompletableFuture<Outcome> answer; // Either the caller waits for this,
     AppendFuture future; // or it has got this.
     boolean hasDeadline; // The owner watches it, because no caller does.
@@ -24,6 +26,8 @@ final class Append {
     long number; // How many appends the inbox has accepted before.
 
     volatile Failure givenUp;
+    volatile boolean hasFailed;
+    volatile boolean isSeen; // The program has received its failure, or is certain to.
 
     // Only the owner uses these.
     byte[] data;
@@ -32,7 +36,6 @@ final class Append {
     boolean isSubmitted;
     boolean isAnswered;
     boolean isCancelled;
-    long firstRecord; // How many records libthole has accepted before.
     long takenNs;
     CompletableFuture<Outcome> late;
 
@@ -71,6 +74,10 @@ final class Append {
                 "an append has at most " + RECORDS_MAX + " records and " + BYTES_MAX
                 + " bytes, and this one has " + count + " and " + bytes + ". Divide it"));
         }
+    }
+
+    long tag() {
+        return number + 1;
     }
 
     int recordCount() {

@@ -2,10 +2,8 @@ package thole;
 
 import java.lang.ref.Reference;
 import java.time.Duration;
-import java.util.List;
 import java.util.Objects;
 import java.util.OptionalLong;
-import java.util.concurrent.CompletableFuture;
 import thole.Task.Trait;
 
 /**
@@ -31,10 +29,11 @@ import thole.Task.Trait;
  * <p>The future of a send fails with one of those two exceptions. {@code cancel()} succeeds only if
  * it has withdrawn the record. {@code orTimeout()} and a timed {@code get()} withdraw nothing.
  *
- * <p>Stages run on threads of this package, and may call the client. One that blocks delays later
- * futures by about 20 ms, so give slow work to an executor.
+ * <p>Stages run on threads of this package, and may call the client. They have no order: if one
+ * pauses for about 10 ms, those of later records overtake it on another thread. Give slow work to
+ * an executor. For the order of the log, join the futures in turn.
  */
-public final class Client implements AutoCloseable {
+public final class Client extends Appender implements AutoCloseable {
     /**
      * The offset of a repeated record that is in the log, at an offset that the cluster no longer
      * knows. See {@link Settings#first}.
@@ -48,16 +47,13 @@ public final class Client implements AutoCloseable {
     /** A flush or close waits so long for the completion of futures, even after its timeout. */
     private static final long CALLBACKS_WAIT_MIN_NS = 100_000_000;
 
-    /**
-     * A timer for each wait is costly, above all in a virtual thread. So the owner watches the
-     * longer timeouts of appends, although it notices each a little later.
-     */
-    private static final long OWNER_WATCHES_MIN_NS = 1_000_000_000;
-
-    private final Owner owner;
-
     private Client(Owner owner) {
-        this.owner = owner;
+        super(owner);
+    }
+
+    @Override
+    long tenure() {
+        return owner.tenure;
     }
 
     /**
@@ -92,134 +88,36 @@ public final class Client implements AutoCloseable {
         return Values.message(Native.version());
     }
 
-    // ---- Appends ----
-
-    /**
-     * Appends a record, and waits until the cluster has acknowledged it.
-     *
-     * @param data the record
-     * @param timeout how long to wait
-     * @return its offset
-     * @throws RefusedException if the record is not in the log, and never will be
-     * @throws UnknownOutcomeException if the record is in the log once or not at all
-     */
-    public long append(byte[] data, Duration timeout)
-        throws RefusedException, UnknownOutcomeException {
-        return await(Append.ofRecord(data, Append.NO_CONDITION), timeout);
-    }
-
-    /**
-     * Like {@link #append}, with a compare-and-swap on the end of the log.
-     *
-     * @param data the record
-     * @param offset the offset that it must get
-     * @param timeout how long to wait
-     * @return its offset
-     * @throws RefusedException also with {@link Reason#CONDITION}, if the log has another end
-     * @throws UnknownOutcomeException if the record is in the log once or not at all
-     */
-    public long appendAt(byte[] data, long offset, Duration timeout)
-        throws RefusedException, UnknownOutcomeException {
-        return await(Append.ofRecord(data, Values.notNegative(offset, "offset")), timeout);
-    }
-
-    /**
-     * Like {@link #append}, for records that commit together at adjacent offsets, or not at all.
-     *
-     * @param records at least one
-     * @param timeout how long to wait
-     * @return the offset of the first
-     * @throws RefusedException if the batch is not in the log, and never will be
-     * @throws UnknownOutcomeException if the batch is in the log once or not at all
-     */
-    public long appendBatch(List<byte[]> records, Duration timeout)
-        throws RefusedException, UnknownOutcomeException {
-        return await(Append.ofBatch(records, Append.NO_CONDITION), timeout);
-    }
-
-    /**
-     * Like {@link #appendBatch}, with the condition of {@link #appendAt}.
-     *
-     * @param records at least one
-     * @param offset the offset that the first must get
-     * @param timeout how long to wait
-     * @return the offset of the first
-     * @throws RefusedException if the batch is not in the log, and never will be
-     * @throws UnknownOutcomeException if the batch is in the log once or not at all
-     */
-    public long appendBatchAt(List<byte[]> records, long offset, Duration timeout)
-        throws RefusedException, UnknownOutcomeException {
-        return await(Append.ofBatch(records, Values.notNegative(offset, "offset")), timeout);
-    }
-
-    /**
-     * Queues a copy of a record, and waits only for room in the queue.
-     *
-     * @param data the record
-     * @param timeout for the room and the outcome together
-     * @return what {@link #append} would return or throw
-     * @throws RefusedException if the record has not entered the queue
-     */
-    public CompletableFuture<Long> send(byte[] data, Duration timeout) throws RefusedException {
-        return detach(Append.ofRecord(data, Append.NO_CONDITION), timeout);
-    }
-
-    /**
-     * Like {@link #send}, with the condition of {@link #appendAt}.
-     *
-     * @param data the record
-     * @param offset the offset that it must get
-     * @param timeout for the room and the outcome together
-     * @return what {@link #appendAt} would return or throw
-     * @throws RefusedException if the record has not entered the queue
-     */
-    public CompletableFuture<Long> sendAt(byte[] data, long offset, Duration timeout)
-        throws RefusedException {
-        return detach(Append.ofRecord(data, Values.notNegative(offset, "offset")), timeout);
-    }
-
-    /**
-     * Like {@link #send}, for a batch.
-     *
-     * @param records at least one
-     * @param timeout for the room and the outcome together
-     * @return what {@link #appendBatch} would return or throw
-     * @throws RefusedException if the batch has not entered the queue
-     */
-    public CompletableFuture<Long> sendBatch(List<byte[]> records, Duration timeout)
-        throws RefusedException {
-        return detach(Append.ofBatch(records, Append.NO_CONDITION), timeout);
-    }
-
-    /**
-     * Like {@link #sendBatch}, with the condition of {@link #appendAt}.
-     *
-     * @param records at least one
-     * @param offset the offset that the first must get
-     * @param timeout for the room and the outcome together
-     * @return what {@link #appendBatchAt} would return or throw
-     * @throws RefusedException if the batch has not entered the queue
-     */
-    public CompletableFuture<Long> sendBatchAt(List<byte[]> records, long offset, Duration timeout)
-        throws RefusedException {
-        return detach(Append.ofBatch(records, Values.notNegative(offset, "offset")), timeout);
-    }
-
     /**
      * Waits until all earlier appends have their final outcomes, and early records are durable.
      *
+     * <p>A failed send fails the next flush of the thread that has sent it, whatever other threads
+     * flush or reopen. It also fails the next flush of any thread. It fails none if the program has
+     * received the failure: by waiting for its future, or in a stage that gets exceptions.
+     *
      * @param timeout how long to wait
-     * @throws TholeException if the log may lack an early record or has moved it, or if
-     *     {@linkplain Settings#first trimmed repeats} have no later match, until {@link #reopen};
-     *     and once for failed sends whose futures the program has neither awaited nor given a stage
+     * @throws TholeException for such a send. Also until {@link #reopen}, if the log may lack an
+     *     early record or has moved it, or if {@linkplain Settings#first trimmed repeats} have no
+     *     later match.
      */
     public void flush(Duration timeout) throws TholeException {
         long deadlineNs = System.nanoTime() + Values.nanos(timeout);
-        var task = new Task(owner.losses.newFlush(),
+        long caller = Owner.caller();
+        var request = new Request(owner, Request.FLUSH, "", 0);
+        Task.Step step = task -> {
+            Outcome end = owner.writer.hasSubmittedBefore(task.appendCount) ? request.step() : null;
+            return end == null || end.failure() != null ? end : owner.takeLosses(caller, false);
+        };
+        var task = new Task(step, request::close,
             Trait.OUTLASTS_CLOSE, Trait.MAY_TAKE_EFFECT, Trait.BLAMES_CLUSTER);
         Outcome outcome = call(task, Values.nanos(timeout));
         awaitFutures(deadlineNs);
         outcome.get();
+    }
+
+    /** {@return the state of the client} The call never waits, and asks no node. */
+    public Health health() {
+        return new Health(owner);
     }
 
     // ---- Sessions and keys ----
@@ -305,6 +203,10 @@ public final class Client implements AutoCloseable {
      * <p>From then on the client appends only while it holds a lock, and the cluster refuses its
      * records once the lock has another holder. All threads append under the lock, so each
      * contender needs a client of its own, without {@link Settings#session}.
+     *
+     * <p>While this call waits, appends are refused with {@link Reason#NO_LOCK}. Afterwards the
+     * client's own appends use the new lock. So give workers the {@link FencedLock}, whose appends
+     * are refused once that lock has ended.
      *
      * @param name 1 to 34 bytes in UTF-8
      * @param lease from 100 ms to 24 hours. If the client fails to renew the lock for so long,
@@ -424,29 +326,41 @@ public final class Client implements AutoCloseable {
 
     /**
      * Refuses new calls, ends the reads, waits for the appends, and releases the lock. It does not
-     * wait for records whose appends have failed with {@link UnknownOutcomeException} already. Any
-     * thread may call it at any time, and it has no effect on a closed client.
+     * wait for records whose appends have failed with {@link UnknownOutcomeException} already.
+     *
+     * <p>Any thread may call it at any time. A thread's second close has no effect. After another
+     * thread's close it fails if the thread of some lost record has not learnt of that loss.
+     *
+     * <p>It waits at most half a second if the thread is interrupted, also before the call, or if
+     * Ctrl-C has started the shutdown hooks. The interrupt status stays set.
      *
      * @param timeout after it the client closes at once, and the remaining appends fail
      * @throws TholeException if appends have remained, or like {@link #flush}
      */
     public void close(Duration timeout) throws TholeException {
         long deadlineNs = System.nanoTime() + Values.nanos(timeout);
-        if (owner.ended.isDone()) {
+        if (!owner.closers.add(Owner.caller())) {
             return;
         }
         owner.inbox.close();
-        if (Outcome.await(owner.ended, Values.nanos(timeout)) != null) {
+        boolean givesUp = Outcome.awaitClose(owner.ended, Values.nanos(timeout)) != null;
+        if (givesUp) {
             owner.mustEnd = true;
             owner.inbox.wake();
         }
-        Outcome outcome = owner.ended.join();
-        awaitFutures(deadlineNs);
-        outcome.get();
+        Outcome rest = owner.ended.join();
+        boolean isInterrupted = Thread.interrupted();
+        awaitFutures(givesUp || isInterrupted ? System.nanoTime() : deadlineNs);
+        if (isInterrupted) {
+            Thread.currentThread().interrupt();
+        }
+        owner.verdicts.getOrDefault(Owner.caller(), rest).get();
     }
 
     /**
-     * Like {@link #close(Duration)} with a timeout of 30 s.
+     * Like {@link #close(Duration)} with a timeout of 30 s, or half a second after an interrupt or
+     * Ctrl-C. It cannot know that an exception has ended a {@code try} block, so it also waits
+     * then, and Java adds its failure to that exception as a suppressed one.
      *
      * @throws TholeException if appends have remained, or like {@link #flush}
      */
@@ -458,37 +372,6 @@ public final class Client implements AutoCloseable {
     private void awaitFutures(long deadlineNs) {
         long leftNs = deadlineNs - System.nanoTime();
         owner.callbacks.awaitEarlier(Math.max(leftNs, CALLBACKS_WAIT_MIN_NS));
-    }
-
-    private long await(Append append, Duration timeout)
-        throws RefusedException, UnknownOutcomeException {
-        long timeoutNs = Values.nanos(timeout);
-        append.deadlineNs = System.nanoTime() + timeoutNs;
-        boolean isTimed = timeoutNs < OWNER_WATCHES_MIN_NS;
-        append.hasDeadline = !isTimed && timeoutNs < Values.ENDLESS_NS;
-        append.answer = new CompletableFuture<>();
-        owner.inbox.add(append, timeoutNs);
-        Reference.reachabilityFence(this);
-        long leftNs = isTimed ? append.deadlineNs - System.nanoTime() : Values.ENDLESS_NS;
-        Failure endOfWait = Outcome.await(append.answer, leftNs);
-        if (endOfWait != null) {
-            append.givenUp = endOfWait;
-            owner.inbox.abandon(append);
-        }
-        Outcome outcome = append.answer.join(); // Only the owner knows whether the record has left.
-        owner.noteAwake();
-        return outcome.offsetOfAppend();
-    }
-
-    private CompletableFuture<Long> detach(Append append, Duration timeout)
-        throws RefusedException {
-        long timeoutNs = Values.nanos(timeout);
-        append.hasDeadline = timeoutNs < Values.ENDLESS_NS;
-        append.deadlineNs = append.hasDeadline ? System.nanoTime() + timeoutNs : 0;
-        append.future = new AppendFuture(owner, append);
-        owner.inbox.add(append, timeoutNs);
-        Reference.reachabilityFence(this);
-        return append.future;
     }
 
     private Outcome ask(int verb, String name, long offset, Duration timeout) {

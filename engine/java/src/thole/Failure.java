@@ -3,9 +3,8 @@ package thole;
 import java.io.Serializable;
 
 /** The facts of an exception. The owner passes them on, and the caller's thread throws. */
-record Failure(
-    Kind kind, Reason reason, String text, long sequence, long detail, boolean isSessionStopped)
-    implements Serializable {
+record Failure(Kind kind, Reason reason, String text, long sequence, long detail,
+    boolean isSessionStopped, boolean isCutOff) implements Serializable {
     enum Kind { PLAIN, REFUSED, UNKNOWN }
 
     static final Failure CLOSED = new Failure(Reason.CLOSED, "the client is closed");
@@ -16,12 +15,25 @@ record Failure(
         this(Kind.PLAIN, reason, text, 0, 0, false);
     }
 
+    Failure(Kind kind, Reason reason, String text, long sequence, long detail, boolean isStopped) {
+        this(kind, reason, text, sequence, detail, isStopped, false);
+    }
+
+    boolean isUnknown() {
+        return kind == Kind.UNKNOWN;
+    }
+
     Failure as(Kind other) {
-        return new Failure(other, reason, text, sequence, detail, isSessionStopped);
+        return new Failure(other, reason, text, sequence, detail, isSessionStopped, isCutOff);
     }
 
     Failure withText(String other) {
-        return new Failure(kind, reason, other, sequence, detail, isSessionStopped);
+        return new Failure(kind, reason, other, sequence, detail, isSessionStopped, isCutOff);
+    }
+
+    Failure explained(String cause, boolean cutOff) {
+        return new Failure(
+            kind, reason, text + ": " + cause, sequence, detail, isSessionStopped, cutOff);
     }
 
     TholeException toException() {

@@ -8,24 +8,36 @@ import thole.Task.Trait;
 /**
  * A lock of the cluster that {@link Client#lock} has acquired. It belongs to the client, not to a
  * thread. The client renews it until the lock or the client is closed.
+ *
+ * <p>Its appends commit under its token or not at all. Once it is lost or released they are refused
+ * with {@link Reason#NO_LOCK}, even if the client holds a later lock. {@link Client#flush} covers
+ * its sends.
  */
-public final class FencedLock implements AutoCloseable {
+public final class FencedLock extends Appender implements AutoCloseable {
+    private static final Failure CONTENDS =
+        new Failure(Reason.NO_LOCK, "the client contends for a lock, and holds none");
+
     private final Client client; // The owner keeps a client with a lock from the cleaner.
-    private final Owner owner;
     private final String name;
     private final long leaseNs;
     private final CompletableFuture<TholeException> lost = new CompletableFuture<>();
     private final AtomicBoolean isUnlocked = new AtomicBoolean();
     private volatile long token;
+    private volatile long tenure;
     private volatile Failure end;
     private volatile boolean isReleased;
     private boolean isHeld; // Only the owner uses it.
 
     FencedLock(Client client, Owner owner, String name, long leaseNs) {
+        super(owner);
         this.client = client;
-        this.owner = owner;
         this.name = name;
         this.leaseNs = leaseNs;
+    }
+
+    @Override
+    long tenure() {
+        return tenure;
     }
 
     /** {@return the fencing token, which grows with each holder of the lock} */
@@ -58,7 +70,10 @@ public final class FencedLock implements AutoCloseable {
      *     or if the cluster has not confirmed the release
      */
     public void unlock(Duration timeout) throws TholeException {
-        long timeoutNs = Values.nanos(timeout);
+        release(Values.nanos(timeout), false);
+    }
+
+    private void release(long timeoutNs, boolean isClose) throws TholeException {
         isUnlocked.set(true);
         if (end != null) {
             throw end.toException();
@@ -78,19 +93,20 @@ public final class FencedLock implements AutoCloseable {
         };
         var task =
             new Task(step, finish, Trait.BARRIER, Trait.OUTLASTS_CLOSE, Trait.BLAMES_CLUSTER);
+        task.isClose = isClose;
         client.call(task, timeoutNs).get();
     }
 
     /**
-     * Like {@link #unlock} with the lease as its timeout. It has no effect after an earlier unlock
-     * or close, also one of the client.
+     * Like {@link #unlock} with the lease as its timeout, or half a second after an interrupt or
+     * Ctrl-C. It has no effect after an earlier unlock or close, also one of the client.
      *
      * @throws TholeException if the lock was lost, or the cluster has not confirmed the release
      */
     @Override
     public void close() throws TholeException {
         if (!isUnlocked.getAndSet(true) && !isReleased) {
-            unlock(Duration.ofNanos(leaseNs));
+            release(leaseNs, true);
         }
     }
 
@@ -102,13 +118,18 @@ public final class FencedLock implements AutoCloseable {
                 return Outcome.of(new Failure(Reason.BUSY, text));
             }
             owner.lock = this;
+            owner.writer.refuseFrom(task.appendCount, CONTENDS);
             if (!owner.writer.hasEndedBefore(task.appendCount)) {
                 return null;
             }
             owner.leaseNs = leaseNs;
             Outcome outcome = request.step();
             isHeld = outcome != null && outcome.failure() == null;
-            token = isHeld ? outcome.value() : 0;
+            if (isHeld) {
+                token = outcome.value();
+                tenure = Native.tenure(owner.client);
+                owner.tenure = tenure;
+            }
             return outcome;
         };
         Runnable finish = () -> {

@@ -14,6 +14,7 @@ final class Inbox {
     static final class News {
         final List<Append> appends = new ArrayList<>();
         final List<Append> abandoned = new ArrayList<>();
+        final List<Append> noticed = new ArrayList<>();
         final List<Task> tasks = new ArrayList<>();
         boolean isClosing;
     }
@@ -29,6 +30,7 @@ final class Inbox {
 
     private News news = new News();
     private long appendCount;
+    private long acceptedBytes;
     private boolean hasNews;
     private boolean isSleeping;
 
@@ -56,6 +58,7 @@ final class Inbox {
                 throw new RefusedException(Failure.CLOSED);
             }
             append.number = appendCount++;
+            acceptedBytes += append.data.length;
             news.appends.add(append);
             wakes = announce();
         }
@@ -99,6 +102,18 @@ final class Inbox {
             news.abandoned.add(append);
         }
         wake();
+    }
+
+    /** The program has received the failure. The owner learns that before any later flush. */
+    void notice(Append append) {
+        synchronized (this) {
+            news.noticed.add(append);
+        }
+        wake();
+    }
+
+    synchronized long acceptedBytes() {
+        return acceptedBytes;
     }
 
     void close() {

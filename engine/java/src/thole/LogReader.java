@@ -12,12 +12,14 @@ import java.util.ArrayDeque;
 public final class LogReader implements AutoCloseable {
     private final Client client;
     private final State state;
+    private final boolean follows;
     private final Cleaner.Cleanable cleanable;
 
     LogReader(Client client, Owner owner, Range range) {
         var opened = new State(owner);
         this.client = client;
         state = opened;
+        follows = range.follows();
         cleanable = Owner.CLEANER.register(this, opened::close);
         owner.post(() -> opened.open(range));
     }
@@ -30,7 +32,8 @@ public final class LogReader implements AutoCloseable {
      * @return the record, or null at the end of the range
      * @throws TholeException if there is no record. After {@link Reason#TIMED_OUT},
      *     {@link Reason#INTERRUPTED} and {@link Reason#DENIED} the read continues and loses no
-     *     record. Other reasons are final.
+     *     record. Other reasons are final. {@link TholeException#isCutOff} tells a cluster that is
+     *     gone from a quiet log.
      */
     public LogRecord next(Duration timeout) throws TholeException {
         long timeoutNs = Values.nanos(timeout);
@@ -71,7 +74,7 @@ public final class LogReader implements AutoCloseable {
     }
 
     private void call(Task.Step step, long timeoutNs) throws TholeException {
-        var task = new Task(step);
+        var task = follows ? new Task(step, Task.Trait.FOLLOWS) : new Task(step);
         task.explainWait = state::explainWait;
         client.call(task, timeoutNs).get();
     }

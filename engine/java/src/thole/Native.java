@@ -59,11 +59,14 @@ final class Native {
     /** It gets the members of struct thole_early after its size, and the unconfirmed offset. */
     static native void early(long client, long[] out);
 
-    static native int endRepeats(long client);
-
     static native long uncompared(long client);
 
     static native int lockLeftMs(long client);
+
+    static native long tenure(long client);
+
+    /** It gets the members of struct thole_health after its size. */
+    static native void health(long client, long[] out);
 
     static native byte[] errorText(long client);
 
@@ -90,10 +93,11 @@ final class Native {
     static native void endLookup(long client, byte[] lookup);
 
     /** The offset -1 means no condition. */
-    static native int append(long client, byte[] data, int bytes, long offset);
+    static native int appendTagged(long client, byte[] data, long offset, long tag);
 
     /** The layout has two values for each record: scratch space, and its length. */
-    static native int appendBatch(long client, byte[] joined, long[] layout, long offset);
+    static native int appendBatchTagged(
+        long client, byte[] joined, long[] layout, long offset, long tag);
 
     /**
      * It gets outcome, offset, reason, sequence and detail of some records, and returns how many.
@@ -101,9 +105,17 @@ final class Native {
      */
     static native int nextOutcomes(long client, long[] out);
 
-    static native int unsent(long client);
+    static native int cancel(long client, long tag);
 
-    static native int withdraw(long client, int count);
+    static native void setCaller(long client, long caller, long tenure);
+
+    static native void notice(long client, long tag);
+
+    /** The numbers are caller, tag, sequence, detail, whether the outcome is unknown, and code. */
+    static native int addLoss(long client, long[] numbers, byte[] why);
+
+    /** It gets kind, reason, code, has_unknown, sequence and detail, and releases the losses. */
+    static native int takeLosses(long client, long caller, boolean isClosing, long[] out);
 
     /** The numbers are those of Range.Field. */
     static native long openReader(long client, long[] numbers);
@@ -127,4 +139,14 @@ final class Native {
     static native long checkRequest(long request);
 
     static native void closeRequest(long request);
+
+    // Only the jar of 0.9.0 calls the rest.
+
+    static native int append(long client, byte[] data, int bytes, long offset);
+
+    static native int appendBatch(long client, byte[] joined, long[] layout, long offset);
+
+    static native int unsent(long client);
+
+    static native int withdraw(long client, int count);
 }

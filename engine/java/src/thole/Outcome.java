@@ -12,6 +12,9 @@ import java.util.concurrent.TimeoutException;
 record Outcome(long value, Failure failure, CompletableFuture<Outcome> late) {
     static final Outcome DONE = of(0);
 
+    /** With the wait for the futures, a close that is cut short stays below half a second. */
+    private static final long GRACE_NS = 350_000_000;
+
     static Outcome of(long value) {
         return new Outcome(value, null, null);
     }
@@ -37,6 +40,28 @@ record Outcome(long value, Failure failure, CompletableFuture<Outcome> late) {
         } catch (ExecutionException impossible) {
             throw new AssertionError(impossible);
         }
+    }
+
+    /** Like await(), but an interrupt or Ctrl-C only shortens the wait. */
+    static Failure awaitClose(CompletableFuture<?> future, long timeoutNs) {
+        long deadlineNs = System.nanoTime() + timeoutNs;
+        Failure end = await(future, Math.min(timeoutNs, GRACE_NS));
+        if (end == Failure.TIMED_OUT && timeoutNs > GRACE_NS && !hasGotCtrlC()) {
+            end = await(future, deadlineNs - System.nanoTime());
+        }
+        if (end == Failure.INTERRUPTED) {
+            Thread.interrupted();
+            long leftNs = Math.min(deadlineNs - System.nanoTime(), GRACE_NS);
+            end = await(future, leftNs) == null ? null : end;
+            Thread.currentThread().interrupt();
+        }
+        return end;
+    }
+
+    /** No API names the cause of a shutdown, but OpenJDK awaits the hooks in such a thread. */
+    private static boolean hasGotCtrlC() {
+        return Thread.getAllStackTraces().keySet().stream()
+            .anyMatch(thread -> thread.getName().equals("SIGINT handler"));
     }
 
     TholeException toException() {

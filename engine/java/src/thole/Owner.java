@@ -3,7 +3,10 @@ package thole;
 import java.lang.ref.Cleaner;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
@@ -22,12 +25,22 @@ final class Owner {
     /** It bounds the wait for answered callers that do not get a CPU. */
     private static final long YIELD_MAX_NS = NS_PER_MS;
 
+    /** libthole hands the code of a loss back. From here on, beyond any errno, it is a Reason. */
+    private static final int REASON_CODES = 1000;
+    private static final int LOSS_APPEND = 0; // enum thole_loss_kind
+    private static final long ANY_CALLER = -1;
+    private static final long SKIP_CANCELLED = 1; // For THOLE_FLUSH.
+
     // Other threads use these.
     final Inbox inbox;
     final Callbacks callbacks = new Callbacks();
     final CompletableFuture<Outcome> ended = new CompletableFuture<>();
     volatile boolean mustEnd; // A close has given up.
+    final Set<Long> closers = ConcurrentHashMap.newKeySet();
+    final Map<Long, Outcome> verdicts = new ConcurrentHashMap<>(); // Later closers get `ended`.
     volatile long uncompared;
+    volatile long tenure; // That of the last lock that the program has got.
+    volatile Health.Facts health;
     /** The callers of append() that have their answers, but have not run since. */
     final AtomicInteger wakingCount = new AtomicInteger();
     private volatile Thread yielding; // The owner, while it waits for those.
@@ -36,13 +49,13 @@ final class Owner {
     final long client;
     final long[] values = new long[6]; // For the results of Native.
     final Writer writer;
-    final Losses losses = new Losses(this);
     final List<Runnable> dueCallbacks = new ArrayList<>();
     FencedLock lock; // The client holds it, or contends for it.
     long leaseNs; // That of the last lock; 0: there was none.
     long nowNs;
     private final List<Task> tasks = new ArrayList<>();
     private final Request release = new Request(this, Request.UNLOCK, "", 0);
+    private final Request lastFlush = new Request(this, Request.FLUSH, "", SKIP_CANCELLED);
     private Inbox.News news = new Inbox.News();
     private boolean isLookingUp;
     private String explanation; // Why the nodes do not answer. It is valid for one turn.
@@ -51,6 +64,8 @@ final class Owner {
         this.client = client;
         inbox = new Inbox(settings.queueLimit(), wake);
         writer = new Writer(this, settings.firstSequence() != 0);
+        tenure = Native.tenure(client);
+        noteHealth();
     }
 
     static Owner start(Settings settings) throws TholeException {
@@ -82,12 +97,19 @@ final class Owner {
 
     // ---- For other threads ----
 
+    /** Each thread is a caller of libthole. */
+    static long caller() {
+        return Thread.currentThread().getId();
+    }
+
     /** Carries out a task, and waits for its end. It takes a step even if there is no time. */
     Outcome call(Task task, long timeoutNs) {
         if (!inbox.add(task)) {
             return Outcome.of(Failure.CLOSED);
         }
-        if ((task.givenUp = Outcome.await(task.answer, timeoutNs)) != null) {
+        task.givenUp = task.isClose ? Outcome.awaitClose(task.answer, timeoutNs)
+            : Outcome.await(task.answer, timeoutNs);
+        if (task.givenUp != null) {
             inbox.wake();
         }
         return task.answer.join(); // Only the owner knows whether the task has succeeded meanwhile.
@@ -153,7 +175,9 @@ final class Owner {
         takeNews();
         writer.sweep();
         writer.submit(barrier());
-        boolean hasOutcomes = Native.poll(client) > 0 && writer.collect();
+        boolean hasEvents = Native.poll(client) > 0;
+        noteHealth();
+        boolean hasOutcomes = hasEvents && writer.collect();
         if (lock != null) {
             lock.watch();
         }
@@ -182,6 +206,16 @@ final class Owner {
             writer.abandon(append, append.givenUp);
         }
         news.abandoned.clear();
+        for (Append append : news.noticed) {
+            Native.notice(client, append.tag());
+        }
+        news.noticed.clear();
+    }
+
+    void noteHealth() {
+        Native.health(client, values);
+        health = new Health.Facts(values[0], values[1], values[2], values[3], values[4],
+            values[5] != 0, System.nanoTime(), writer.passedBytes);
     }
 
     private void publish() {
@@ -224,18 +258,19 @@ final class Owner {
 
     private Failure explain(Failure givenUp, Task task) {
         if (task.explainWait == null) {
-            boolean blames = task.traits.contains(Trait.BLAMES_CLUSTER);
+            boolean blames = task.traits.contains(Trait.BLAMES_CLUSTER) || health.isCutOff();
             return blames ? explain(givenUp, task.takenNs) : givenUp;
         }
         long waitedNs = explainedNs(givenUp, task.takenNs);
         byte[] text = waitedNs == 0 ? null : task.explainWait.apply(waitedNs);
-        return text == null ? givenUp
-            : givenUp.withText(givenUp.text() + ": " + Values.message(text));
+        boolean isCutOff = task.traits.contains(Trait.FOLLOWS) || health.isCutOff();
+        return text == null ? givenUp : givenUp.explained(Values.message(text), isCutOff);
     }
 
     /** Returns the wait in whole milliseconds, or 0 if its end needs no explanation. */
     private long explainedNs(Failure givenUp, long sinceNs) {
         long waitedMs = (nowNs - sinceNs + NS_PER_MS / 2) / NS_PER_MS;
+        waitedMs = Math.max(waitedMs, health.isCutOff() ? 1 : 0);
         return givenUp == Failure.TIMED_OUT ? waitedMs * NS_PER_MS : 0;
     }
 
@@ -246,10 +281,9 @@ final class Owner {
             return givenUp;
         }
         if (explanation == null) {
-            byte[] text = Native.explainWait(client, waitedNs);
-            explanation = givenUp.text() + ": " + Values.message(text);
+            explanation = Values.message(Native.explainWait(client, waitedNs));
         }
-        return givenUp.withText(explanation);
+        return givenUp.explained(explanation, health.isCutOff());
     }
 
     /** Another thread does the lookup, because a name server may be slow. */
@@ -272,7 +306,7 @@ final class Owner {
 
     /** Returns whether the client may close. */
     private boolean advanceClose() {
-        return mustEnd || (!writer.isAwaited() && losses.unconfirmed() == null
+        return mustEnd || (!writer.isAwaited() && lastFlush.step() != null
             && (leaseNs == 0 || unlock(release) != null));
     }
 
@@ -285,12 +319,10 @@ final class Owner {
     }
 
     private void shutDown(Failure why) {
-        Failure result = why.as(Failure.Kind.UNKNOWN);
+        Outcome result = Outcome.of(why.as(Failure.Kind.UNKNOWN));
         try {
             inbox.close();
-            if (why != Failure.CLOSED) {
-                takeNews();
-            }
+            takeNews();
             Failure cutShort = writer.failAll(why);
             for (Task task : tasks) {
                 task.end.run();
@@ -303,12 +335,18 @@ final class Owner {
             }
             publish();
             if (why == Failure.CLOSED) {
-                result = losses.reportAtClose(cutShort);
+                for (long caller : closers) {
+                    Outcome own = takeLosses(caller, true);
+                    boolean isUnknown = own.failure() != null && own.failure().isUnknown();
+                    own = cutShort == null || isUnknown ? own : Outcome.of(cutShort);
+                    verdicts.put(caller, own);
+                }
+                result = takeLosses(ANY_CALLER, true);
             }
         } finally {
             inbox.closeWake();
             Native.close(client);
-            ended.complete(result == null ? Outcome.DONE : Outcome.of(result));
+            ended.complete(result);
         }
     }
 
@@ -323,8 +361,30 @@ final class Owner {
         long stopped = result == -Native.ESHUTDOWN || result == -Native.EIO ? stopReason() : 0;
         Reason reason = stopped != 0 ? Reason.ofNative(stopped) : Reason.ofErrno(-result);
         boolean hasOffset = reason == Reason.MOVED || reason == Reason.UNCONFIRMED;
-        long detail = hasOffset ? losses.early().offset() : 0;
+        Native.early(client, values);
+        long detail = hasOffset ? values[5] : 0;
         return Outcome.of(new Failure(Failure.Kind.PLAIN, reason, text, 0, detail, stopped != 0));
+    }
+
+    /** If libthole has no memory for the loss, it fails every flush. */
+    void addLoss(Append append, Failure why) {
+        long[] numbers = {append.caller, append.tag(), why.sequence(), why.detail(),
+            why.isUnknown() ? 1 : 0, REASON_CODES + why.reason().ordinal()};
+        Native.addLoss(client, numbers, Values.encode(why.text()));
+    }
+
+    /** It never reports a refusal, because other records of the caller may be in the log. */
+    Outcome takeLosses(long caller, boolean isClosing) {
+        var loss = new long[6];
+        if (Native.takeLosses(client, caller, isClosing, loss) == 0) {
+            return Outcome.DONE;
+        }
+        Reason reason = loss[2] < REASON_CODES ? Reason.ofNative(loss[1])
+            : Reason.values()[(int) loss[2] - REASON_CODES];
+        String text = (loss[0] == LOSS_APPEND ? "a send has failed: " : "")
+            + Values.message(Native.errorText(client));
+        return Outcome.of(new Failure(loss[3] != 0 ? Failure.Kind.UNKNOWN : Failure.Kind.PLAIN,
+            reason, text, loss[4], loss[5], stopReason() != 0));
     }
 
     /** Returns an enum thole_reason, which is 0 unless the session has stopped. */
@@ -343,7 +403,6 @@ final class Owner {
         int result = Native.reopen(client);
         if (result == 0) {
             writer.keepsNumbers = false;
-            losses.noteReopen();
         }
         return result == -Native.EBUSY ? null : check(result);
     }

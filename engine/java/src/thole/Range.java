@@ -121,6 +121,10 @@ public final class Range {
         return with(Field.LINEARIZABLE, 1);
     }
 
+    boolean follows() {
+        return numbers[Field.FOLLOW.ordinal()] != 0;
+    }
+
     private Range with(Field field, long value) {
         long[] copy = numbers.clone();
         copy[field.ordinal()] = value;

@@ -5,7 +5,7 @@ package thole;
  * the exception does. Later versions may add reasons.
  */
 public enum Reason {
-    /** The timeout of the call has passed. */
+    /** The timeout of the call has passed. See {@link TholeException#isCutOff}. */
     TIMED_OUT,
     /** The thread was interrupted. Its interrupt status stays set. */
     INTERRUPTED,
@@ -37,7 +37,7 @@ public enum Reason {
      * is the offset that its append has returned.
      */
     MOVED,
-    /** The client has lost or released its lock. */
+    /** The lock is lost or released, or the client contends for one. */
     NO_LOCK,
     /** There is no session of this name. */
     NOT_FOUND,

@@ -15,6 +15,7 @@ final class Request {
     static final int TRIM = 11;
     static final int FORCE_TRIM = 12;
     static final int TRIM_UP_TO_READERS = 13;
+    static final int FLUSH = 14;
 
     private final Owner owner;
     private final int verb;

@@ -21,7 +21,9 @@ final class Task {
         /** If it is given up, its outcome is unknown. */
         MAY_TAKE_EFFECT,
         /** If its timeout passes, the cluster has not answered. */
-        BLAMES_CLUSTER
+        BLAMES_CLUSTER,
+        /** It follows the log, so libthole explains its wait only if it is cut off. */
+        FOLLOWS
     }
 
     final Step step;
@@ -29,6 +31,7 @@ final class Task {
     final Set<Trait> traits = EnumSet.noneOf(Trait.class);
     final CompletableFuture<Outcome> answer = new CompletableFuture<>();
     LongFunction<byte[]> explainWait; // Only for a reader: see Native.explainReaderWait().
+    boolean isClose; // Its caller waits with Outcome.awaitClose().
     volatile Failure givenUp;
     long appendCount; // How many appends the inbox has accepted before.
     long takenNs;

@@ -34,6 +34,15 @@ public class TholeException extends IOException {
     }
 
     /**
+     * {@return whether the timeout has passed while the client had no working leader} That tells a
+     * cluster that is gone from a quiet log, or from a lock whose holder is alive. The reason is
+     * {@link Reason#TIMED_OUT} in all those cases.
+     */
+    public final boolean isCutOff() {
+        return failure.isCutOff();
+    }
+
+    /**
      * {@return the number of the record in its session, or of the first record of a batch} It is 0
      * unless the cluster or a stop of the session has ended the append.
      */

@@ -14,17 +14,14 @@ final class Writer {
     private static final int REFUSED = 1;
     private static final int REPLICATED = 3;
 
-    /**
-     * libthole takes back only its newest records, so a withdrawal takes back all unsent ones. To
-     * keep that cheap in an outage, libthole then gets only so many appends until its next outcome.
-     */
-    private static final long QUOTA_AFTER_WITHDRAWAL = 64;
+    private static final int WITHDRAWN = 12; // enum thole_reason
 
     // A sweep for deadlines visits all appends. These pauses keep its share of a CPU small.
     private static final long SWEEP_PAUSE_NS = 10_000_000;
     private static final long SWEEP_PAUSE_NS_PER_APPEND = 1000;
 
     boolean keepsNumbers; // The program numbers its records, so none may drop out.
+    long passedBytes; // Of all appends that libthole has got, or that have ended before.
 
     private final Owner owner;
     private final long[] outcomes = new long[Native.OUTCOMES_MAX * Native.OUTCOME_VALUES];
@@ -32,9 +29,9 @@ final class Writer {
     private Append unsubmitted;
     private Append newest;
     private int awaitedCount; // Of the appends whose callers have no answer.
-    private long recordCount; // Of all records that libthole has accepted and kept.
     private int skipCount; // Of the outcomes that remain of a batch that has ended.
-    private long quota = Long.MAX_VALUE;
+    private long caller; // These two were passed to libthole last.
+    private long tenure;
     private boolean hasDeadlines;
     private long firstDeadlineNs; // No deadline is earlier.
     private long pauseEndNs = System.nanoTime();
@@ -48,6 +45,10 @@ final class Writer {
 
     boolean hasEndedBefore(long number) {
         return oldest == null || oldest.number >= number;
+    }
+
+    boolean hasSubmittedBefore(long number) {
+        return unsubmitted == null || unsubmitted.number >= number;
     }
 
     boolean hasUnsubmitted() {
@@ -107,7 +108,7 @@ final class Writer {
         }
         append.previous = null;
         append.next = null;
-        append.data = null;
+        pass(append);
         if (append.usesReserve) {
             owner.inbox.reserve.release(append.room);
         } else if (append.future != null) {
@@ -117,10 +118,24 @@ final class Writer {
         }
     }
 
+    private void pass(Append append) {
+        passedBytes += append.data == null ? 0 : append.data.length;
+        append.data = null;
+    }
+
     /** Ends the wait of the caller. */
     private void answer(Append append, Outcome outcome) {
         append.isAnswered = true;
         awaitedCount--;
+        if (outcome.failure() != null) {
+            append.hasFailed = true;
+            if (append.future == null || append.isSeen) {
+                Native.notice(owner.client, append.tag());
+            } else {
+                owner.addLoss(append, outcome.failure());
+            }
+            owner.noteHealth();
+        }
         if (append.future == null) {
             owner.wakingCount.incrementAndGet();
             append.answer.complete(outcome);
@@ -128,9 +143,6 @@ final class Writer {
         }
         append.future.outcome = outcome;
         owner.dueCallbacks.add(append.future);
-        if (outcome.failure() != null) {
-            owner.losses.add(append.future);
-        }
     }
 
     /** The append has its final outcome. */
@@ -145,16 +157,14 @@ final class Writer {
 
     /** Gives libthole the appends below the number of the barrier, as far as it has room. */
     void submit(long barrier) {
-        while (unsubmitted != null && unsubmitted.number < barrier && quota > 0) {
+        while (unsubmitted != null && unsubmitted.number < barrier) {
             Append append = unsubmitted;
             Failure endOfWait = append.endOfWait(owner.nowNs);
             if (endOfWait != null && !append.isAnswered) {
                 abandon(append, endOfWait);
                 continue;
             }
-            int result = append.layout == null
-                ? Native.append(owner.client, append.data, append.data.length, append.condition)
-                : Native.appendBatch(owner.client, append.data, append.layout, append.condition);
+            int result = offer(append);
             if (result == -Native.EAGAIN) {
                 return;
             }
@@ -163,10 +173,30 @@ final class Writer {
                 continue;
             }
             append.isSubmitted = true;
-            append.firstRecord = recordCount;
-            recordCount += append.recordCount();
+            pass(append);
             unsubmitted = append.next;
-            quota--;
+            if (append.isAnswered && withdraw(append)) { // It was given up with a number.
+                end(append, Outcome.of(endOfWait.as(Kind.REFUSED)));
+            }
+        }
+    }
+
+    private int offer(Append append) {
+        if (append.caller != caller || append.tenure != tenure) {
+            caller = append.caller;
+            tenure = append.tenure;
+            Native.setCaller(owner.client, caller, tenure);
+        }
+        return append.layout == null
+            ? Native.appendTagged(owner.client, append.data, append.condition, append.tag())
+            : Native.appendBatchTagged(
+                owner.client, append.data, append.layout, append.condition, append.tag());
+    }
+
+    /** Refuses the appends from the number of a barrier on. */
+    void refuseFrom(long barrier, Failure why) {
+        while (!keepsNumbers && newest != null && newest.number >= barrier) {
+            end(newest, Outcome.of(why.as(Kind.REFUSED)));
         }
     }
 
@@ -176,11 +206,12 @@ final class Writer {
         owner.uncompared = Native.uncompared(owner.client);
         for (int count; (count = Native.nextOutcomes(owner.client, outcomes)) > 0;) {
             hasOutcomes = true;
-            quota = Long.MAX_VALUE;
             for (int i = 0; i < count; i++) {
-                if (skipCount-- == 0) { // The first record of a batch has the outcome of all.
+                // A withdrawn append has left the list. A batch ends with its first outcome.
+                int at = i * Native.OUTCOME_VALUES;
+                if (outcomes[at + 2] != WITHDRAWN && skipCount-- == 0) {
                     skipCount = oldest.recordCount() - 1;
-                    end(oldest, outcomeAt(i * Native.OUTCOME_VALUES));
+                    end(oldest, outcomeAt(at));
                 }
             }
         }
@@ -204,7 +235,7 @@ final class Writer {
             return;
         }
         Failure failure = owner.explain(why, append.takenNs);
-        if (canWithdraw(append)) {
+        if (withdraw(append)) {
             end(append, Outcome.of(failure.as(Kind.REFUSED)));
         } else {
             append.late = new CompletableFuture<>();
@@ -214,40 +245,20 @@ final class Writer {
 
     /** Returns whether the append is withdrawn. Otherwise it goes on. */
     boolean cancel(Append append) {
-        if (!append.isAnswered && canWithdraw(append)) {
+        if (!append.isAnswered && withdraw(append)) {
             remove(append);
             append.isAnswered = true;
             append.isCancelled = true;
             awaitedCount--;
-            owner.inbox.wake(); // The next turn submits the others again.
+            owner.noteHealth();
+            owner.inbox.wake(); // A flush may have waited for it.
         }
         return append.isCancelled;
     }
 
-    private boolean canWithdraw(Append append) {
-        if (append.isSubmitted && !keepsNumbers && append.firstRecord >= firstUnsent()) {
-            takeBack();
-        }
-        return !append.isSubmitted && !keepsNumbers;
-    }
-
-    private long firstUnsent() {
-        return recordCount - Native.unsent(owner.client);
-    }
-
-    /** Withdraws all appends that libthole has not begun to send. */
-    private void takeBack() {
-        long first = firstUnsent();
-        Append last = unsubmitted == null ? newest : unsubmitted.previous;
-        for (; last != null && last.firstRecord >= first; last = last.previous) {
-            if (Native.withdraw(owner.client, last.recordCount()) != 0) {
-                return;
-            }
-            last.isSubmitted = false;
-            unsubmitted = last;
-            recordCount = last.firstRecord;
-            quota = QUOTA_AFTER_WITHDRAWAL;
-        }
+    private boolean withdraw(Append append) {
+        return append.isSubmitted ? Native.cancel(owner.client, append.tag()) == REFUSED
+            : !keepsNumbers;
     }
 
     void sweep() {
@@ -276,11 +287,10 @@ final class Writer {
 
     /** Ends all appends, because the client closes. Returns a failure if some were awaited. */
     Failure failAll(Failure why) {
-        takeBack();
         int count = awaitedCount;
         Kind kind = Kind.PLAIN;
         while (oldest != null) {
-            boolean isUnknown = oldest.isSubmitted || keepsNumbers;
+            boolean isUnknown = !withdraw(oldest);
             kind = isUnknown ? Kind.UNKNOWN : kind;
             end(oldest, Outcome.of(why.as(isUnknown ? Kind.UNKNOWN : Kind.REFUSED)));
         }
