@@ -12,11 +12,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"thole.example/thole/internal/goroutine"
 )
 
 // NoOffset is the offset of a repeated record that is in the log, at an offset that the cluster no
 // longer knows. See Settings.First.
 const NoOffset uint64 = C.THOLE_NO_OFFSET
+
+const anyOffset = C.THOLE_ANY_OFFSET
 
 // Append appends a record, and returns its offset when the cluster has acknowledged it.
 //
@@ -27,7 +31,8 @@ func (c *Client) Append(ctx context.Context, data []byte) (uint64, error) {
 }
 
 // AppendAt is like [Client.Append], but fails with [ErrCondition] unless the record gets this
-// offset. That is a compare-and-swap on the end of the log.
+// offset. That is a compare-and-swap on the end of the log. Later records wait for its outcome, so
+// each such append costs a commit of its own. [Client.AppendBatchAt] shares that cost.
 func (c *Client) AppendAt(ctx context.Context, data []byte, offset uint64) (uint64, error) {
 	return c.await(ctx, newRecord(data).at(offset))
 }
@@ -48,7 +53,7 @@ func (c *Client) AppendBatchAt(
 // Send queues a copy of the record, and waits only for room in the queue.
 //
 // ctx governs the append until it has its outcome, as in [Client.Append]. So do not cancel ctx when
-// Send returns.
+// Send returns. The context of an HTTP request ends with its handler, and withdraws the record.
 func (c *Client) Send(ctx context.Context, data []byte) (*Pending, error) {
 	return c.send(ctx, newRecord(data))
 }
@@ -96,21 +101,21 @@ func Resolve(ctx context.Context, err error) (uint64, error) {
 // Pending is an append on its way. Any goroutines may wait for it.
 type Pending struct {
 	// These do not change once the append is in the queue.
-	queue        *queue
-	ctx          context.Context
-	cancelled    <-chan struct{}
-	sizes        []C.size_t // Those of a batch; nil for one record.
-	condition    uint64
-	cost         uint64 // Its room in the queue.
-	number       uint64 // How many appends the queue has accepted before.
-	hasCondition bool
-	isDetached   bool // It comes from Send, so its caller may never wait.
+	queue      *queue
+	ctx        context.Context
+	cancelled  <-chan struct{}
+	sizes      []C.size_t // Those of a batch; nil for one record.
+	condition  uint64     // anyOffset: it has none.
+	cost       uint64     // Its room in the queue.
+	number     uint64     // How many appends the queue has accepted before. It is the tag too.
+	caller     uint64     // The id of the goroutine.
+	tenure     uint64
+	isDetached bool // It comes from Send, so its caller may never wait.
 
 	// Only the owner uses these.
 	isSubmitted    bool
 	data           []byte
 	previous, next *Pending
-	firstRecord    uint64        // How many records libthole has accepted before.
 	takenAt        time.Duration // On the owner's clock.
 
 	nextToWake *Pending // See relay.
@@ -133,12 +138,14 @@ func (p *Pending) Wait() (uint64, error) {
 		select {
 		case <-done:
 		case <-p.cancelled:
-			p.queue.abandon(p)
+			p.queue.fail(p)
 			<-done // Only the owner knows whether the record has left.
 		}
 	}
 	if p.err != nil {
-		p.isSeen.Store(true)
+		if p.isDetached {
+			p.queue.fail(p) // So no later Flush reports it.
+		}
 		return 0, p.err
 	}
 	return p.offset, nil
@@ -181,13 +188,6 @@ func (p *Pending) wake() {
 	p.mutex.Unlock()
 }
 
-func (p *Pending) recordCount() uint64 {
-	if p.sizes == nil {
-		return 1
-	}
-	return uint64(len(p.sizes))
-}
-
 // recordCostBytes is about what a queued record takes beside its data.
 const recordCostBytes = 256
 
@@ -205,7 +205,8 @@ func newRecord(data []byte) *Pending {
 	if err := tooLarge(1, len(data)); err != nil {
 		return &Pending{err: err}
 	}
-	return &Pending{data: append([]byte(nil), data...), cost: uint64(len(data) + recordCostBytes)}
+	cost := uint64(len(data) + recordCostBytes)
+	return &Pending{data: append([]byte(nil), data...), cost: cost, condition: anyOffset}
 }
 
 func newBatch(records [][]byte) *Pending {
@@ -221,14 +222,24 @@ func newBatch(records [][]byte) *Pending {
 		return &Pending{err: err}
 	}
 	cost := uint64(sum + len(records)*recordCostBytes)
-	return &Pending{data: bytes.Join(records, nil), sizes: sizes, cost: cost}
+	return &Pending{data: bytes.Join(records, nil), sizes: sizes, cost: cost, condition: anyOffset}
 }
 
 func (p *Pending) at(offset uint64) *Pending {
-	if offset == C.THOLE_ANY_OFFSET { // libthole would drop the condition.
+	if offset == anyOffset { // libthole would drop the condition.
 		p.err = newError(ErrInvalid, fmt.Sprintf("no record has the offset %d", offset))
 	}
-	p.condition, p.hasCondition = offset, true
+	p.condition = offset
+	return p
+}
+
+// under binds the append to the tenure of a lock.
+func (p *Pending) under(l *Lock) *Pending {
+	if err := l.failure(); err != nil {
+		p.err = err
+	} else {
+		p.tenure = l.tenure
+	}
 	return p
 }
 
@@ -250,11 +261,14 @@ func (c *Client) send(ctx context.Context, p *Pending) (*Pending, error) {
 }
 
 func (c *Client) enqueue(ctx context.Context, p *Pending) *Error {
+	if p.err != nil {
+		return p.err
+	}
 	if err := c.checkUse(ctx); err != nil {
 		return err
 	}
-	if p.err != nil {
-		return p.err
+	if p.caller = goroutine.ID(); p.tenure == 0 {
+		p.tenure = c.owner.tenure.Load()
 	}
 	p.queue, p.ctx, p.cancelled = &c.owner.queue, ctx, ctx.Done()
 	if isClosed(p.cancelled) {

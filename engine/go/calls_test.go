@@ -3,6 +3,7 @@ package thole_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
@@ -120,6 +121,7 @@ func TestReadersByOffsetAndTime(t *testing.T) {
 	for want, span := range map[string]thole.Range{
 		"bc":   {From: 1, Count: 2, Node: 1},
 		"d":    {From: thole.End, Last: 1},
+		"bcd":  {Last: 3},
 		"b":    {From: thole.Start, Since: all[1].Time, Until: all[2].Time},
 		"abcd": {Since: time.Unix(-5, 0), Until: time.Unix(1<<40, 0)},
 		"":     {Until: time.Unix(0, 0)},
@@ -183,6 +185,11 @@ func TestPositionsGuardTrimsThatMakeRoomInAFullLog(t *testing.T) {
 	})
 	c.ok(log.ForgetPosition(c.ctx, "r"))
 	c.is(errorOf(log.Read(thole.Range{}).Next(c.ctx)), thole.ErrOutOfRange)
+	last := c.readAll(log, thole.Range{Last: 1})
+	c.equal(textsOf(last), []string{""})
+	c.equal(len(c.readAll(log, thole.Range{Since: last[0].Time})), 1)
+	trimmed := log.Read(thole.Range{Since: last[0].Time.Add(-time.Hour), Follow: true})
+	c.is(errorOf(trimmed.Next(c.ctx)), thole.ErrOutOfRange)
 	again := c.open(thole.Settings{Session: "s", First: 1})
 	must(again.Append(c.ctx, filler))
 	c.equal(again.Uncompared(), 1)
@@ -206,6 +213,66 @@ func TestALockHasOneHolder(t *testing.T) {
 	<-next.Done()
 	must(one.Lock(c.ctx, "l", time.Hour)).Unlock(c.within(0))
 	must(c.open(thole.Settings{}).Lock(c.ctx, "l", 0))
+}
+
+func TestAnAppendBelongsToOneTenure(t *testing.T) {
+	c := start(t)
+	log, other := c.open(thole.Settings{}), c.open(thole.Settings{})
+	old := must(log.Lock(c.ctx, "l", time.Hour))
+	c.equal(must(old.AppendBatchAt(c.ctx, batch("old"), 0)), 0)
+	c.ok(old.Unlock(c.ctx))
+	between := must(other.Lock(c.ctx, "l", time.Hour))
+	locks := make(chan *thole.Lock)
+	go func() { locks <- must(log.Lock(c.ctx, "l", time.Hour)) }()
+	c.eventually("the client contends", func() bool {
+		err := errorOf(log.Append(c.ctx, []byte("no")))
+		return strings.Contains(c.is(err, thole.ErrRefused, thole.ErrNoLock).Error(), "contends")
+	})
+	must(between.Send(c.ctx, []byte("between")))
+	c.ok(between.Unlock(c.ctx))
+	held, no := <-locks, batch("no")
+	for _, lock := range []*thole.Lock{old, nil, new(thole.Lock)} {
+		for _, err := range []error{
+			errorOf(lock.Append(c.ctx, nil)), errorOf(lock.AppendAt(c.ctx, nil, 2)),
+			errorOf(lock.AppendBatch(c.ctx, no)), errorOf(lock.AppendBatchAt(c.ctx, no, 2)),
+			errorOf(lock.Send(c.ctx, nil)), errorOf(lock.SendAt(c.ctx, nil, 2)),
+			errorOf(lock.SendBatch(c.ctx, no)), errorOf(lock.SendBatchAt(c.ctx, no, 2)),
+		} {
+			c.is(err, thole.ErrRefused, thole.ErrNoLock)
+		}
+	}
+	for _, err := range []error{
+		errorOf(held.AppendAt(c.ctx, nil, 9)), errorOf(held.AppendBatchAt(c.ctx, no, 9)),
+		errorOf(must(held.SendAt(c.ctx, nil, 9)).Wait()),
+		errorOf(must(held.SendBatchAt(c.ctx, no, 9)).Wait()),
+	} {
+		c.is(err, thole.ErrRefused, thole.ErrCondition)
+	}
+	must(held.Append(c.ctx, []byte("a")))
+	must(held.AppendBatch(c.ctx, batch("b", "c")))
+	must(held.SendBatch(c.ctx, batch("d", "e")))
+	must(log.Send(c.ctx, []byte("plain")))
+	c.ok(log.Flush(c.ctx))
+	c.equal(c.stored(), []string{"old", "between", "a", "b", "c", "d", "e", "plain"})
+}
+
+func TestNoKeyAppearsWhenAProgramPrints(t *testing.T) {
+	c := start(t)
+	settings := c.byAddress(c.do("address"))
+	words := strings.Fields(settings.Key)
+	secret, log := words[len(words)-1], c.connected(settings)
+	for _, value := range []any{
+		settings, &settings, []thole.Settings{settings}, struct{ Log thole.Settings }{settings},
+		log, *log,
+	} {
+		text := string(must(json.Marshal(value)))
+		text += fmt.Sprintf("%[1]v %+[1]v %#[1]v %[2]s %[2]q %[2]d", value, settings)
+		c.equal([]any{text, strings.Contains(text, secret)}, []any{text, false})
+	}
+	c.equal(strings.Contains(fmt.Sprintf("%+v", settings), "Addresses:[127.0.0.1"), true)
+	var loaded thole.Settings
+	c.ok(json.Unmarshal(must(json.Marshal(map[string]string{"Key": settings.Key})), &loaded))
+	c.equal(loaded.Key, settings.Key)
 }
 
 func TestKeysAndGroups(t *testing.T) {

@@ -6,8 +6,13 @@ package thole
 import "C"
 
 import (
+	"bytes"
 	"context"
 	"runtime"
+	"runtime/debug"
+	"time"
+
+	"thole.example/thole/internal/goroutine"
 )
 
 // Client is a connection to one group of a cluster. Any goroutines may use it at the same time.
@@ -33,16 +38,30 @@ func Open(settings Settings) (*Client, error) {
 	return c, nil
 }
 
+// closeGrace is the wait of a Close in a program that ends because of a signal or a panic.
+const closeGrace = 500 * time.Millisecond
+
 // Close refuses new calls, ends the reads, waits for the appends like [Client.Flush], and releases
 // the lock. It does not wait for records whose appends have returned [ErrUnknown] already.
 //
-// If ctx ends first, the client closes at once, and the remaining appends fail. Any goroutine may
-// call Close at any time, and every call returns the same result.
+// If ctx ends first, the client closes at once, and the remaining appends and Close fail. If ctx
+// has ended before the call, or the goroutine panics, Close waits up to half a second. So give it a
+// fresh context, and check its result.
+//
+// Any goroutine may call Close at any time. For all but the first one, it also fails if any
+// goroutine has not yet received the failure of one of its own records.
 func (c *Client) Close(ctx context.Context) error {
 	if err := c.checkUse(ctx); err != nil {
 		return err
 	}
-	o := c.owner
+	// The stack shows a panic, which recover() would end.
+	if ctx.Err() != nil || bytes.Contains(debug.Stack(), []byte("\npanic(")) {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(context.Background(), closeGrace)
+		defer cancel()
+	}
+	o, caller := c.owner, goroutine.ID()
+	o.closer.CompareAndSwap(0, caller)
 	o.queue.close()
 	select {
 	case <-o.ended:
@@ -51,34 +70,34 @@ func (c *Client) Close(ctx context.Context) error {
 		o.queue.wake()
 		<-o.ended
 	}
+	if caller != o.closer.Load() {
+		return o.otherResult.orNil()
+	}
 	return o.result.orNil()
 }
 
 // Flush waits until all earlier appends have their final outcomes, and early records are durable.
 //
-// It fails if the log may lack an early record or has moved it, or if trimmed repeats have no later
-// match (see Settings.First). It does so until [Client.Reopen].
-// It also fails, once, for records of [Client.Send] whose failure no [Pending.Wait] has returned.
+// It fails for records of [Client.Send] whose failure no [Pending.Wait] has returned. Such a record
+// fails the next Flush of any goroutine, and also the next Flush of the goroutine that has sent it.
+// So nil means that the caller's records are stored, whatever other goroutines do.
+//
+// It also fails if the log may lack an early record or has moved it, or if trimmed repeats have no
+// later match (see Settings.First). It does so until [Client.Reopen].
 func (c *Client) Flush(ctx context.Context) error {
-	t := &task{mayTakeEffect: true, outlastsClose: true, explainsWait: true}
-	hasOutcomes, earlyCount := false, uint64(0)
+	var r request
+	caller := goroutine.ID()
+	t := &task{end: r.close, mayTakeEffect: true, outlastsClose: true, explainsWait: true}
 	t.step = func(o *owner) *Error {
-		if !hasOutcomes && o.writer.hasEndedBefore(t.appendCount) {
-			hasOutcomes, earlyCount = true, uint64(o.early().replicated)
-		}
-		if !hasOutcomes || (C.thole_uncompared(o.raw) > 0 && C.thole_pending(o.raw) > 0) {
+		if p := o.writer.unsubmitted; p != nil && p.number < t.appendCount {
 			return errWait
 		}
-		if early := o.early(); uint64(early.confirmed+early.failed) < earlyCount {
-			return errWait
-		}
-		if err := o.reportEarly(); err != nil {
+		if err := r.step(o, query{verb: C.THOLE_FLUSH}); err != nil {
 			return err
 		}
-		if err := o.endRepeats(); err != nil {
-			return err
-		}
-		return o.losses.report()
+		err, mark := o.verdict(caller, false)
+		C.thole_release_losses(o.raw, C.uint64_t(caller), mark)
+		return err
 	}
 	return c.do(ctx, t).orNil()
 }

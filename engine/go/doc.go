@@ -11,7 +11,9 @@
 //	}
 //	offset, err := client.Append(ctx, []byte("paid"))
 //	...
-//	return client.Close(ctx)
+//	closing, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+//	defer cancel()
+//	return client.Close(closing) // It fails unless the records are stored.
 //
 // A [Reader] returns the records of a [Range]:
 //

@@ -5,6 +5,7 @@ package thole
 import "C"
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"syscall"
@@ -63,7 +64,7 @@ var (
 	// offset. Error.Detail is the offset that its append has returned.
 	ErrMoved = errors.New("thole: an early record has moved")
 
-	// ErrNoLock says that the client has lost or released its lock.
+	// ErrNoLock says that the client has lost or released its lock, or still contends for it.
 	ErrNoLock = errors.New("thole: the client holds no lock")
 
 	// ErrNotFound says that there is no position or session of this name.
@@ -79,7 +80,8 @@ var (
 	// ErrTooLarge says that a record or a batch exceeds a limit.
 	ErrTooLarge = errors.New("thole: too large")
 
-	// ErrUnavailable says that the cluster is too slow for a lease, or that its nodes conflict.
+	// ErrUnavailable says that the cluster is too slow for a lease, or that its nodes conflict. With
+	// context.DeadlineExceeded it says that the client is cut off: see Health.IsCutOff.
 	ErrUnavailable = errors.New("thole: the cluster is unavailable")
 
 	// ErrUnconfirmed says that the log may lack early records. Error.Detail is the offset that the
@@ -105,34 +107,31 @@ var causeOfReason = map[uint32]error{
 	C.THOLE_DIFFERS:     ErrDiffers,
 }
 
-func causeOfErrno(errno C.int) error {
-	switch errno {
-	case C.EACCES:
-		return ErrDenied
-	case C.EBUSY:
-		return ErrBusy
-	case C.EINVAL, C.EPERM:
-		return ErrInvalid
-	case C.EIO:
-		return ErrUnconfirmed
-	case C.EMSGSIZE:
-		return ErrTooLarge
-	case C.ENOENT:
-		return ErrNotFound
-	case C.ENOLCK:
-		return ErrNoLock
-	case C.ENOSPC:
-		return ErrFull
-	case C.ENOTSUP:
-		return ErrUnsupported
-	case C.ERANGE:
-		return ErrOutOfRange
-	case C.ESTALE:
-		return ErrStale
-	case C.ETIMEDOUT:
-		return ErrUnavailable
+// The last three codes let libthole keep the losses whose causes only this package knows.
+var knownCodes = map[C.int]error{
+	C.EACCES:    ErrDenied,
+	C.EBUSY:     ErrBusy,
+	C.EINVAL:    ErrInvalid,
+	C.EPERM:     ErrInvalid,
+	C.EIO:       ErrUnconfirmed,
+	C.EMSGSIZE:  ErrTooLarge,
+	C.ENOENT:    ErrNotFound,
+	C.ENOLCK:    ErrNoLock,
+	C.ENOSPC:    ErrFull,
+	C.ENOTSUP:   ErrUnsupported,
+	C.ERANGE:    ErrOutOfRange,
+	C.ESTALE:    ErrStale,
+	C.ETIMEDOUT: ErrUnavailable,
+	C.ECANCELED: context.Canceled,
+	C.ETIME:     context.DeadlineExceeded,
+	C.EBADF:     ErrClosed,
+}
+
+func causeOfCode(code C.int) error {
+	if cause, isKnown := knownCodes[code]; isKnown {
+		return cause
 	}
-	return syscall.Errno(errno)
+	return syscall.Errno(code)
 }
 
 // Error is the type of all errors of this package except [io.EOF]. Test it with [errors.Is], and
@@ -149,6 +148,7 @@ type Error struct {
 	cause     error
 	outcome   error // ErrRefused, ErrUnknown or nil.
 	isStopped bool
+	isCutOff  bool
 	late      *Pending // It gets the final outcome of an abandoned record.
 }
 
@@ -166,9 +166,10 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.cause }
 
-// Is lets [errors.Is] match [ErrRefused], [ErrUnknown] and [ErrStopped].
+// Is lets [errors.Is] match [ErrRefused], [ErrUnknown], [ErrStopped] and [ErrUnavailable].
 func (e *Error) Is(target error) bool {
-	return (e.outcome != nil && target == e.outcome) || (e.isStopped && target == ErrStopped)
+	return (e.outcome != nil && target == e.outcome) || (e.isStopped && target == ErrStopped) ||
+		(e.isCutOff && target == ErrUnavailable)
 }
 
 func newError(cause error, text string) *Error { return &Error{cause: cause, text: text} }

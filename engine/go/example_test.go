@@ -26,7 +26,9 @@ func Example() {
 		log.Fatal(err)
 	}
 	fmt.Println("durable at", offset)
-	if err := client.Close(ctx); err != nil {
+	closing, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	if err := client.Close(closing); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -60,7 +62,7 @@ func ExampleClient_Send() {
 }
 
 func ExampleClient_Read() {
-	reader := client.Read(thole.Range{From: thole.Start, Since: time.Now().Add(-time.Hour)})
+	reader := client.Read(thole.Range{Since: time.Now().Add(-time.Hour)})
 	defer reader.Close()
 	for {
 		record, err := reader.Next(ctx)
@@ -86,7 +88,7 @@ func ExampleClient_Lock() {
 			log.Print(lock.Err())
 			return
 		case <-time.After(time.Second):
-			if _, err := client.Append(ctx, []byte("invoice")); err != nil {
+			if _, err := lock.Append(ctx, []byte("invoice")); err != nil {
 				log.Print(err)
 				return
 			}
@@ -105,7 +107,7 @@ func ExampleSettings_repeat() {
 			log.Fatal(err)
 		}
 	}
-	if err := client.Close(ctx); err != nil {
+	if err := client.Close(context.Background()); err != nil {
 		log.Fatal(err)
 	}
 }

@@ -11,10 +11,14 @@ import (
 
 // Lock is a lock of the cluster that a client has acquired. The client renews it until
 // [Lock.Unlock] or [Client.Close]. Any goroutines may use it.
+//
+// A Lock stands for one tenure. Its append calls are refused with [ErrNoLock] once that has ended,
+// even if the client has acquired the lock again. So give workers the Lock, and not the Client.
 type Lock struct {
 	client *Client
 	name   string
 	token  uint64
+	tenure uint64
 	isHeld bool // Only the owner uses it.
 	done   chan struct{}
 	err    *Error
@@ -24,9 +28,9 @@ type Lock struct {
 // name. If the client fails to renew it for the time of the lease, another client can take it. A
 // lease lasts from 100 ms to 24 hours, and 0 means 10 s.
 //
-// From then on the client appends only while it holds a lock, and the cluster refuses its records
-// once the lock has another holder. All goroutines append under the lock, so each contender needs a
-// client of its own, without Settings.Session.
+// From the call on the client appends only while it holds a lock, and the cluster refuses its
+// records once the lock has another holder. All goroutines append under the lock, so each contender
+// needs a client of its own, without Settings.Session.
 func (c *Client) Lock(ctx context.Context, name string, lease time.Duration) (*Lock, error) {
 	if lease == 0 {
 		lease = C.THOLE_LEASE_DEFAULT_NS
@@ -38,6 +42,10 @@ func (c *Client) Lock(ctx context.Context, name string, lease time.Duration) (*L
 		if o.lock != nil && o.lock != l {
 			return newError(ErrBusy, fmt.Sprintf("the client still uses lock %q", o.lock.name))
 		}
+		// libthole would refuse the later appends too, but they wait behind the barrier.
+		for w := &o.writer; !w.keepsNumbers && w.newest != nil && w.newest.number >= t.appendCount; {
+			w.refuse(w.newest, newError(ErrNoLock, fmt.Sprintf("the client contends for %q", name)))
+		}
 		if o.lock = l; !o.writer.hasEndedBefore(t.appendCount) {
 			return errWait
 		}
@@ -45,7 +53,10 @@ func (c *Client) Lock(ctx context.Context, name string, lease time.Duration) (*L
 		if C.THOLE_LEASE_MIN_NS <= lease && lease <= C.THOLE_LEASE_MAX_NS {
 			o.lease = lease
 		}
-		l.token, l.isHeld = r.answer, err == nil
+		if err == nil {
+			l.token, l.tenure, l.isHeld = r.answer, uint64(C.thole_tenure(o.raw)), true
+			o.tenure.Store(l.tenure)
+		}
 		return err
 	}
 	t.end = func(o *owner) {
@@ -57,6 +68,53 @@ func (c *Client) Lock(ctx context.Context, name string, lease time.Duration) (*L
 		return nil, err
 	}
 	return l, nil
+}
+
+// Append is [Client.Append] within this tenure.
+func (l *Lock) Append(ctx context.Context, data []byte) (uint64, error) {
+	return l.holder().await(ctx, newRecord(data).under(l))
+}
+
+// AppendAt is [Client.AppendAt] within this tenure.
+func (l *Lock) AppendAt(ctx context.Context, data []byte, offset uint64) (uint64, error) {
+	return l.holder().await(ctx, newRecord(data).at(offset).under(l))
+}
+
+// AppendBatch is [Client.AppendBatch] within this tenure.
+func (l *Lock) AppendBatch(ctx context.Context, records [][]byte) (uint64, error) {
+	return l.holder().await(ctx, newBatch(records).under(l))
+}
+
+// AppendBatchAt is [Client.AppendBatchAt] within this tenure.
+func (l *Lock) AppendBatchAt(ctx context.Context, records [][]byte, offset uint64) (uint64, error) {
+	return l.holder().await(ctx, newBatch(records).at(offset).under(l))
+}
+
+// Send is [Client.Send] within this tenure.
+func (l *Lock) Send(ctx context.Context, data []byte) (*Pending, error) {
+	return l.holder().send(ctx, newRecord(data).under(l))
+}
+
+// SendAt is [Client.SendAt] within this tenure.
+func (l *Lock) SendAt(ctx context.Context, data []byte, offset uint64) (*Pending, error) {
+	return l.holder().send(ctx, newRecord(data).at(offset).under(l))
+}
+
+// SendBatch is [Client.SendBatch] within this tenure.
+func (l *Lock) SendBatch(ctx context.Context, records [][]byte) (*Pending, error) {
+	return l.holder().send(ctx, newBatch(records).under(l))
+}
+
+// SendBatchAt is [Client.SendBatchAt] within this tenure.
+func (l *Lock) SendBatchAt(ctx context.Context, records [][]byte, offset uint64) (*Pending, error) {
+	return l.holder().send(ctx, newBatch(records).at(offset).under(l))
+}
+
+func (l *Lock) holder() *Client {
+	if l == nil {
+		return nil
+	}
+	return l.client
 }
 
 // Token returns the fencing token, which grows with each holder of the lock.

@@ -127,6 +127,60 @@ func TestAnOutageTakesTheLockAndTheClientGetsItAgain(t *testing.T) {
 	c.ok(log.Close(c.ctx))
 }
 
+func TestASendThatWaitsForRoomDoesNotOutlastItsTenure(t *testing.T) {
+	c := start(t)
+	log := c.open(thole.Settings{QueueBytes: 1})
+	lost := must(log.Lock(c.ctx, "l", 2*time.Second))
+	c.do("pause")
+	must(lost.Send(c.ctx, []byte("in flight")))
+	results := make(chan error)
+	go func() { results <- errorOf(lost.Append(c.ctx, []byte("no"))) }()
+	go func() { results <- errorOf(log.Append(c.ctx, []byte("no"))) }()
+	<-lost.Done()
+	c.do("resume")
+	must(must(log.Lock(c.ctx, "l", time.Hour)).Append(c.ctx, nil))
+	c.is(<-results, thole.ErrRefused, thole.ErrNoLock)
+	c.is(<-results, thole.ErrRefused, thole.ErrNoLock)
+}
+
+func TestHealthAndDeadlinesTellADeadClusterFromAQuietOne(t *testing.T) {
+	c := start(t)
+	log, standby := c.open(thole.Settings{}), c.open(thole.Settings{})
+	must(must(log.Lock(c.ctx, "l", time.Hour)).Append(c.ctx, []byte("first")))
+	tail := log.Read(thole.Range{Follow: true})
+	must(tail.Next(c.ctx))
+	areCutOff := func(limit time.Duration) [2]bool {
+		locked := make(chan error)
+		go func() { locked <- errorOf(standby.Lock(c.within(limit), "l", time.Hour)) }()
+		read := c.is(errorOf(tail.Next(c.within(limit))), context.DeadlineExceeded)
+		lock := c.is(<-locked, context.DeadlineExceeded)
+		return [2]bool{read.Is(thole.ErrUnavailable), lock.Is(thole.ErrUnavailable)}
+	}
+	c.equal(areCutOff(2*time.Second), [2]bool{})
+	health := log.Health()
+	c.equal([]any{health.Leader, health.QueuedBytes, health.LogEnd, health.IsCutOff},
+		[]any{1, 0, 1, false})
+	c.do("pause")
+	health = c.open(thole.Settings{}).Health()
+	c.equal([]any{health.Leader, health.Silence, health.LogEnd},
+		[]any{0, thole.Never, thole.NoOffset})
+	must(log.Send(c.ctx, make([]byte, 1000)))
+	c.equal(log.Health().QueuedBytes >= 1000, true)
+	c.eventually("both are cut off", func() bool {
+		return areCutOff(300*time.Millisecond) == [2]bool{true, true}
+	})
+	health = log.Health()
+	c.equal([]bool{health.IsCutOff, health.Retransmissions > 0, health.Silence != thole.Never},
+		[]bool{true, true, true})
+	c.do("resume")
+	must(tail.Next(c.ctx))
+	c.ok(log.Flush(c.ctx))
+	health = log.Health()
+	c.equal([]any{health.QueuedBytes, health.LogEnd, health.IsCutOff}, []any{0, 2, false})
+	c.ok(log.Close(c.ctx))
+	c.equal([]bool{log.Health().IsCutOff, new(thole.Client).Health().IsCutOff}, []bool{true, true})
+}
+
 // earlyRecord returns a client whose record at offset 1 is acknowledged, but on no disk.
 func (c *cluster) earlyRecord() *thole.Client {
 	log := c.connected(thole.Settings{Ack: thole.AckEarly, Session: "s"})

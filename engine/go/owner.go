@@ -23,18 +23,22 @@ type owner struct {
 	mustEnd     atomic.Bool // The context of a Close has ended.
 	hasLookedUp atomic.Bool
 	uncompared  atomic.Uint64
+	tenure      atomic.Uint64 // That of the newest lock which the program has got.
+	closer      atomic.Uint64 // The goroutine that has called Close first.
 	ended       chan struct{}
-	result      *Error // That of Close.
+	result      *Error // That of Close for the closer.
+	otherResult *Error // That of Close for all other goroutines.
 
 	raw         *C.struct_thole
 	port        syscall.RawConn
 	writer      writer
-	losses      losses
+	health      *C.struct_thole_health
 	tasks       []*task
 	spare       []*Pending
 	lock        *Lock         // The client holds it, or contends for it.
 	lease       time.Duration // That of the last lock; 0: there was none.
-	release     request       // Close releases the lock with it.
+	flush       request       // Close waits with it,
+	release     request       // and then releases the lock with this one.
 	lookup      *C.struct_thole_lookup
 	isLookingUp bool
 	isClosing   bool
@@ -68,7 +72,11 @@ var errWait = newError(nil, "there is no result yet")
 func newOwner(raw *C.struct_thole, settings *Settings) (*owner, *Error) {
 	o := &owner{raw: raw, ended: make(chan struct{}), openedAt: time.Now()}
 	o.lookup = new(C.struct_thole_lookup)
-	o.writer.init(o, settings.First != 0)
+	o.health = &C.struct_thole_health{size: C.sizeof_struct_thole_health}
+	o.tenure.Store(uint64(C.thole_tenure(raw)))
+	o.writer = writer{owner: o, keepsNumbers: settings.First != 0}
+	o.writer.outcomes = new([outcomesMax]C.struct_thole_completion)
+	o.publishHealth()
 	o.queue.relay.isOver = make(chan struct{}, 1)
 	o.queue.maxBytes = settings.QueueBytes
 	if o.queue.maxBytes == 0 {
@@ -151,12 +159,15 @@ func (o *owner) turn() time.Duration {
 		t.takenAt = o.now
 		o.tasks = append(o.tasks, t)
 	}
-	for _, p := range news.abandoned {
+	for _, p := range news.failed {
 		o.writer.abandon(p)
+		C.thole_notice(o.raw, C.uint64_t(p.number))
 	}
 	o.writer.sweep()
 	o.writer.submit(o.barrier())
-	hasOutcomes := C.thole_poll(o.raw, 0) > 0 && o.writer.collect()
+	hasEvents := C.thole_poll(o.raw, 0) > 0
+	o.publishHealth()
+	hasOutcomes := hasEvents && o.writer.collect()
 	o.watchLock()
 	hasLiftedBarrier := o.advanceTasks()
 	o.lookUpHosts()
@@ -235,7 +246,8 @@ func (o *owner) explainTask(t *task) *Error {
 	waited := (o.now - t.takenAt).Round(time.Millisecond)
 	if t.reading != nil && waited > 0 && errors.Is(err, context.DeadlineExceeded) {
 		if cause := C.thole_reader_explain_wait(t.reading.raw, C.uint64_t(waited)); cause != nil {
-			err.text += ": " + goText(cause)
+			err.text = err.cause.Error() + ": " + goText(cause)
+			err.isCutOff = err.isCutOff || t.reading.follows // Its chosen node may be gone.
 		}
 	}
 	return err
@@ -245,8 +257,12 @@ func (o *owner) explainTask(t *task) *Error {
 // the explanation, because it costs system calls.
 func (o *owner) explainEnd(ctx context.Context, blamesCluster bool, since time.Duration) *Error {
 	err := contextError(ctx.Err())
-	waited := (o.now - since).Round(time.Millisecond)
-	if blamesCluster && waited > 0 && errors.Is(err, context.DeadlineExceeded) {
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	err.isCutOff = bool(o.health.is_cut_off)
+	if waited := (o.now - since).Round(time.Millisecond); waited > 0 &&
+		(blamesCluster || err.isCutOff) {
 		if o.explanation == "" {
 			o.explanation = goText(C.thole_explain_wait(o.raw, C.uint64_t(waited)))
 		}
@@ -277,14 +293,15 @@ func (o *owner) advanceClose() bool {
 	if o.mustEnd.Load() {
 		return true
 	}
-	if o.writer.awaitedCount > 0 || o.unconfirmed() != nil {
+	flush := query{verb: C.THOLE_FLUSH, value: C.THOLE_SKIP_CANCELLED}
+	if o.writer.awaitedCount > 0 || o.flush.step(o, flush) == errWait {
 		return false
 	}
 	return o.lease == 0 || o.unlock(&o.release) != errWait // A lock that remains expires.
 }
 
 func (o *owner) shutDown() {
-	cutShort := o.writer.failAll()
+	o.writer.failAll()
 	o.queue.relay.run()
 	for _, t := range o.tasks {
 		o.finish(t, t.givenUp(closedError()))
@@ -295,13 +312,9 @@ func (o *owner) shutDown() {
 		o.release.close(o)
 		C.thole_poll(o.raw, 0)
 	}
-	for _, err := range []*Error{
-		o.reportEarly(), o.unconfirmed(), cutShort, o.endRepeats(), o.losses.report(),
-	} {
-		if o.result == nil {
-			o.result = err
-		}
-	}
+	o.result, _ = o.verdict(o.closer.Load(), true)
+	o.otherResult, _ = o.verdict(C.THOLE_ANY_CALLER, true)
+	o.setHealth(closedHealth)
 	o.queue.port.Close()
 	C.thole_close(o.raw)
 	o.raw = nil
@@ -316,7 +329,7 @@ func (o *owner) check(result C.int) *Error {
 	if result == -C.EINPROGRESS {
 		return errWait
 	}
-	err := newError(causeOfErrno(-result), goText(C.thole_error_text(o.raw)))
+	err := newError(causeOfCode(-result), goText(C.thole_error_text(o.raw)))
 	if result == -C.ESHUTDOWN || result == -C.EIO {
 		stopped := o.session().stopped
 		err.isStopped = stopped != C.THOLE_NONE
@@ -342,7 +355,6 @@ func (o *owner) reopen() *Error {
 	}
 	if result == 0 {
 		o.writer.keepsNumbers = false
-		o.losses.earlyCleared = o.losses.earlyReported
 	}
 	return o.check(result)
 }

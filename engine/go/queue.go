@@ -21,7 +21,10 @@ type queue struct {
 	waiters     list.List // Of *waiter, oldest first.
 	usedBytes   uint64
 	maxBytes    uint64
+	ownBytes    uint64 // Of the data that libthole does not have yet.
 	appendCount uint64
+	health      Health
+	healthAt    time.Duration // On the owner's clock.
 	hasNews     bool
 	isSleeping  bool
 }
@@ -29,7 +32,7 @@ type queue struct {
 // news is what the owner has not seen yet.
 type news struct {
 	appends   []*Pending
-	abandoned []*Pending
+	failed    []*Pending // In a Wait: their context has ended, or Wait returns their error.
 	tasks     []*task
 	isClosing bool
 }
@@ -80,6 +83,7 @@ func (q *queue) admit(p *Pending) {
 	p.number = q.appendCount
 	q.appendCount++
 	q.usedBytes += p.cost
+	q.ownBytes += uint64(len(p.data))
 	q.news.appends = append(q.news.appends, p)
 	q.announce()
 }
@@ -105,10 +109,10 @@ func (q *queue) addTask(t *task) bool {
 	return true
 }
 
-func (q *queue) abandon(p *Pending) {
+func (q *queue) fail(p *Pending) {
 	q.mutex.Lock()
 	defer q.mutex.Unlock()
-	q.news.abandoned = append(q.news.abandoned, p)
+	q.news.failed = append(q.news.failed, p)
 	q.announce()
 }
 

@@ -25,7 +25,7 @@ const (
 // Range says what to read. Its zero value reads from offset 0 to the present end of the log.
 // A read has every record that was acknowledged to any client before it began.
 type Range struct {
-	// From is an offset, Start or End.
+	// From is an offset, Start or End. With Last, 0 and Start mean End. With Since, 0 means Start.
 	From uint64
 
 	// Last begins so many records before From, but not before the start of the log.
@@ -34,7 +34,7 @@ type Range struct {
 	// Count limits the number of records, unless it is 0.
 	Count uint64
 
-	// Since leaves out older records, unless it is the zero time. Combine it with From: Start.
+	// Since leaves out older records, unless it is the zero time.
 	// The read fails with ErrOutOfRange if a trim has removed a part of the period.
 	Since time.Time
 
@@ -118,6 +118,8 @@ type Reader struct {
 }
 
 type reading struct {
+	follows bool
+
 	raw    *C.struct_thole_reader // Only the owner uses these two.
 	bounds *Bounds
 
@@ -131,7 +133,7 @@ var errEndOfRange = newError(io.EOF, "the range has ended")
 // Read begins a read, and does not wait. The reader's methods return any error. A reader takes
 // memory until its range has ended or it is closed.
 func (c *Client) Read(span Range) *Reader {
-	state := &reading{end: c.checkUse(context.Background())}
+	state := &reading{follows: span.Follow, end: c.checkUse(context.Background())}
 	r := &Reader{client: c, state: state}
 	if state.end == nil {
 		o := c.owner
@@ -144,7 +146,8 @@ func (c *Client) Read(span Range) *Reader {
 // Next returns the next record, or [io.EOF] at the end of the range.
 //
 // The read loses no record if ctx ends first, and it also continues after [ErrDenied]. Other errors
-// are final. Within a batch Next does not wait, unless Range.Count ends there.
+// are final. If the deadline passes while the client is cut off, the error also matches
+// [ErrUnavailable]. Within a batch Next does not wait, unless Range.Count ends there.
 func (r *Reader) Next(ctx context.Context) (Record, error) {
 	if r == nil || r.state == nil {
 		return Record{}, newError(ErrInvalid, "the reader does not come from Read")

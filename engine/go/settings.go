@@ -7,6 +7,8 @@ package thole
 import "C"
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"syscall"
 	"unsafe"
@@ -91,6 +93,31 @@ type Settings struct {
 	_ struct{} // Later versions add fields, so literals must name theirs.
 }
 
+// printedSettings has no methods, so it prints as a plain struct.
+type printedSettings Settings
+
+func (s Settings) withoutKey() printedSettings {
+	if s.Key != "" {
+		s.Key = "(hidden)"
+	}
+	return printedSettings(s)
+}
+
+// Format hides the key from the packages fmt, log and log/slog. They call no method of an
+// unexported field, so do not print a struct that keeps its Settings in one.
+func (s Settings) Format(state fmt.State, _ rune) {
+	format := "%v"
+	if state.Flag('#') {
+		format = "%#v"
+	} else if state.Flag('+') {
+		format = "%+v"
+	}
+	fmt.Fprintf(state, format, s.withoutKey())
+}
+
+// MarshalJSON hides the key.
+func (s Settings) MarshalJSON() ([]byte, error) { return json.Marshal(s.withoutKey()) }
+
 // GroupOfKey returns the group of a record's key among groupCount groups. Every language and the
 // command `thole append --group-by` get the same result.
 func GroupOfKey(key []byte, groupCount uint32) uint32 {
@@ -141,7 +168,7 @@ func (s *Settings) open() (*C.struct_thole, *Error) {
 	}
 	var cause error = syscall.Errno(failure.code)
 	if failure.code == C.EINVAL || failure.code == C.ENOTSUP {
-		cause = causeOfErrno(failure.code)
+		cause = causeOfCode(failure.code)
 	}
 	return nil, newError(cause, goText(&failure.text[0]))
 }

@@ -5,14 +5,22 @@ package thole
 #include <stdlib.h>
 #include <thole.h>
 
-// cgo refuses a list of pointers to Go memory, so a batch comes as one block.
-static int append_joined(struct thole *client, const char *data, const size_t *sizes, size_t count,
-                         uint64_t offset, struct thole_data *list)
+struct append {
+    uint64_t caller, tenure, tag, offset, bytes, count;
+};
+
+// A call through cgo takes longer than an append, so this one names the caller too. cgo refuses a
+// list of pointers to Go memory, so a batch comes as one block.
+static int offer(struct thole *client, struct append a, const char *data, const size_t *sizes,
+                 struct thole_data *list)
 {
-    for (size_t i = 0; i < count; data += sizes[i++]) {
+    thole_set_caller(client, a.caller, a.tenure);
+    for (size_t i = 0; i < a.count; data += sizes[i++]) {
         list[i] = (struct thole_data){data, sizes[i]};
     }
-    return thole_append_batch(client, list, count, offset, 0);
+    return a.count > 0 ? thole_append_batch(client, list, a.count, a.offset, a.tag)
+           : a.offset == THOLE_ANY_OFFSET ? thole_append(client, data, a.bytes, a.tag)
+           : thole_append_at(client, data, a.bytes, a.offset, a.tag);
 }
 
 // It stops after a failure, so that thole_error_text() explains that one.
@@ -29,18 +37,10 @@ static int next_outcomes(struct thole *client, struct thole_completion *outcomes
 */
 import "C"
 
-import (
-	"fmt"
-	"math"
-	"time"
-)
+import "time"
 
 const (
 	outcomesMax = 256
-
-	// libthole takes back only its newest records, so a withdrawal takes back all unsent ones. To
-	// keep that cheap in an outage, libthole then gets only so many appends until its next outcome.
-	quotaAfterWithdrawal = 64
 
 	// No goroutine waits for the context of a Send, so the owner looks at all of them regularly.
 	// The second constant keeps its share of a CPU small.
@@ -53,20 +53,13 @@ const (
 type writer struct {
 	owner                       *owner
 	oldest, unsubmitted, newest *Pending
-	awaitedCount                int    // Of the appends that are not settled.
-	watchedCount                int    // Of those among them that need the sweep.
-	recordCount                 uint64 // Of all records that libthole has accepted and kept.
-	skipCount                   uint64 // Of the outcomes that remain of a batch that has ended.
-	quota                       int
+	awaitedCount                int  // Of the appends that are not settled.
+	watchedCount                int  // Of those among them that need the sweep.
 	keepsNumbers                bool // The program numbers its records, so none may drop out.
 	freedBytes                  uint64
+	passedBytes                 uint64 // Of the data that has left queue.ownBytes.
 	sweepAt                     time.Duration
 	outcomes                    *[outcomesMax]C.struct_thole_completion
-}
-
-func (w *writer) init(o *owner, keepsNumbers bool) {
-	*w = writer{owner: o, keepsNumbers: keepsNumbers, quota: math.MaxInt}
-	w.outcomes = new([outcomesMax]C.struct_thole_completion)
 }
 
 func (w *writer) hasEndedBefore(number uint64) bool {
@@ -104,6 +97,9 @@ func (w *writer) answer(p *Pending, offset uint64, err *Error) {
 	if p.needsSweep() {
 		w.watchedCount--
 	}
+	if err != nil && (!p.isDetached || p.isSeen.Load()) { // A Flush of this turn must not see it.
+		C.thole_notice(w.owner.raw, C.uint64_t(p.number))
+	}
 	if !p.isDetached {
 		w.owner.queue.relay.add(p)
 		p.settle(offset, err)
@@ -111,9 +107,12 @@ func (w *writer) answer(p *Pending, offset uint64, err *Error) {
 	}
 	p.settle(offset, err)
 	p.wake()
-	if err != nil {
-		w.owner.losses.add(p)
-	}
+}
+
+// dropData is for an append that libthole has copied, or that has ended.
+func (w *writer) dropData(p *Pending) {
+	w.passedBytes += uint64(len(p.data))
+	p.data = nil
 }
 
 // end removes an append that has its final outcome.
@@ -131,7 +130,8 @@ func (w *writer) end(p *Pending, offset uint64, err *Error) {
 	} else {
 		p.next.previous = p.previous
 	}
-	p.previous, p.next, p.data = nil, nil, nil
+	p.previous, p.next = nil, nil
+	w.dropData(p)
 	w.freedBytes += p.cost
 	if p.isSettled.Load() {
 		p.err.late.settle(offset, err)
@@ -141,9 +141,17 @@ func (w *writer) end(p *Pending, offset uint64, err *Error) {
 	}
 }
 
+// refuse ends an append for which no completion will count.
+func (w *writer) refuse(p *Pending, err *Error) {
+	if err = err.with(ErrRefused); !p.isSettled.Load() {
+		w.owner.addLoss(p, err)
+	}
+	w.end(p, 0, err)
+}
+
 // submit gives libthole the appends below the number of the barrier, as far as it has room.
 func (w *writer) submit(barrier uint64) {
-	for p := w.unsubmitted; p != nil && p.number < barrier && w.quota > 0; p = w.unsubmitted {
+	for p := w.unsubmitted; p != nil && p.number < barrier; p = w.unsubmitted {
 		if isClosed(p.cancelled) && !p.isSettled.Load() {
 			w.abandon(p)
 			continue
@@ -153,36 +161,34 @@ func (w *writer) submit(barrier uint64) {
 			return
 		}
 		if result < 0 {
-			w.end(p, 0, w.owner.check(result).with(ErrRefused))
+			w.refuse(p, w.owner.check(result))
 			continue
 		}
-		p.isSubmitted, p.firstRecord = true, w.recordCount
-		w.recordCount += p.recordCount()
-		w.unsubmitted = p.next
-		w.quota--
+		p.isSubmitted, w.unsubmitted = true, p.next
+		w.dropData(p)
+		if p.isSettled.Load() { // It has only kept its number, and must not fail a second time.
+			w.withdraw(p)
+		}
 	}
 }
 
 func (w *writer) offer(p *Pending) C.int {
-	raw, data, bytes := w.owner.raw, pointerTo(p.data), C.size_t(len(p.data))
-	if p.sizes == nil && p.hasCondition {
-		return C.thole_append_at(raw, data, bytes, C.uint64_t(p.condition), 0)
+	raw, data := w.owner.raw, (*C.char)(pointerTo(p.data))
+	a := C.struct_append{
+		caller: C.uint64_t(p.caller), tenure: C.uint64_t(p.tenure), tag: C.uint64_t(p.number),
+		offset: C.uint64_t(p.condition), bytes: C.uint64_t(len(p.data)),
+		count: C.uint64_t(len(p.sizes)),
 	}
 	if p.sizes == nil {
-		return C.thole_append(raw, data, bytes, 0)
+		return C.offer(raw, a, data, nil, nil)
 	}
-	offset, count := C.uint64_t(C.THOLE_ANY_OFFSET), C.size_t(len(p.sizes))
-	if p.hasCondition {
-		offset = C.uint64_t(p.condition)
-	}
-	list := C.malloc(count * C.sizeof_struct_thole_data)
+	list := C.malloc(C.size_t(a.count) * C.sizeof_struct_thole_data)
 	defer C.free(list)
-	return C.append_joined(raw, (*C.char)(data), &p.sizes[0], count, offset,
-		(*C.struct_thole_data)(list))
+	return C.offer(raw, a, data, &p.sizes[0], (*C.struct_thole_data)(list))
 }
 
-// collect hands out the outcomes, and returns whether there were any. The first record of a batch
-// has the outcome of all.
+// collect hands out the outcomes, and returns whether there were any. Those of a withdrawn append,
+// and of a batch after its first record, find that their append has ended.
 func (w *writer) collect() (hasOutcomes bool) {
 	o := w.owner
 	o.uncompared.Store(uint64(C.thole_uncompared(o.raw)))
@@ -191,14 +197,11 @@ func (w *writer) collect() (hasOutcomes bool) {
 		if count == 0 {
 			return hasOutcomes
 		}
-		hasOutcomes, w.quota = true, math.MaxInt
+		hasOutcomes = true
 		for i := range w.outcomes[:count] {
-			if w.skipCount > 0 {
-				w.skipCount--
-				continue
+			if done := &w.outcomes[i]; w.oldest != nil && w.oldest.number == uint64(done.tag) {
+				w.end(w.oldest, uint64(done.offset), w.failureOf(done))
 			}
-			w.skipCount = w.oldest.recordCount() - 1
-			w.end(w.oldest, uint64(w.outcomes[i].offset), w.failureOf(&w.outcomes[i]))
 		}
 	}
 }
@@ -216,38 +219,27 @@ func (w *writer) failureOf(done *C.struct_thole_completion) *Error {
 	return err.with(ErrUnknown)
 }
 
+// withdraw returns whether the record is certain to stay out of the log.
+func (w *writer) withdraw(p *Pending) bool {
+	if p.isSubmitted {
+		return C.thole_cancel(w.owner.raw, C.uint64_t(p.number)) == C.THOLE_REFUSED
+	}
+	return !w.keepsNumbers
+}
+
 // abandon answers an append whose context has ended.
 func (w *writer) abandon(p *Pending) {
 	if p.isSettled.Load() {
 		return
 	}
 	err := w.owner.explainEnd(p.ctx, true, p.takenAt)
-	if p.isSubmitted && !w.keepsNumbers && p.firstRecord >= w.firstUnsent() {
-		w.takeBack()
+	if w.withdraw(p) {
+		w.refuse(p, err)
+		return
 	}
-	if p.isSubmitted || w.keepsNumbers {
-		err.late = &Pending{queue: p.queue}
-		w.answer(p, 0, err.with(ErrUnknown))
-	} else {
-		w.end(p, 0, err.with(ErrRefused))
-	}
-}
-
-func (w *writer) firstUnsent() uint64 { return w.recordCount - uint64(C.thole_unsent(w.owner.raw)) }
-
-// takeBack withdraws all appends that libthole has not begun to send.
-func (w *writer) takeBack() {
-	p := w.newest
-	if w.unsubmitted != nil {
-		p = w.unsubmitted.previous
-	}
-	for first := w.firstUnsent(); p != nil && p.firstRecord >= first; p = p.previous {
-		if C.thole_withdraw(w.owner.raw, C.uint32_t(p.recordCount())) != 0 {
-			return
-		}
-		p.isSubmitted, w.unsubmitted, w.recordCount = false, p, p.firstRecord
-		w.quota = quotaAfterWithdrawal
-	}
+	err.outcome, err.late = ErrUnknown, &Pending{queue: p.queue}
+	w.owner.addLoss(p, err)
+	w.answer(p, 0, err)
 }
 
 func (w *writer) sweep() {
@@ -273,22 +265,17 @@ func (w *writer) timeToSweep() time.Duration {
 	return w.sweepAt - w.owner.now
 }
 
-// failAll ends all appends, because the client closes. It returns an error if some were awaited.
-func (w *writer) failAll() *Error {
-	w.takeBack()
-	count, outcome := w.awaitedCount, error(nil)
+// failAll ends all appends, because Close gives up. That fails Close too, even if a goroutine gets
+// the error of the append.
+func (w *writer) failAll() {
 	refused, unknown := closedError().with(ErrRefused), closedError().with(ErrUnknown)
 	for p := w.oldest; p != nil; p = w.oldest {
-		if p.isSubmitted || w.keepsNumbers {
-			outcome = ErrUnknown
-			w.end(p, 0, unknown)
-		} else {
-			w.end(p, 0, refused)
+		err, hasFailed := unknown, p.isSettled.Load()
+		if w.withdraw(p) {
+			err = refused
+		}
+		if w.end(p, 0, err); !hasFailed {
+			w.owner.addLoss(p, newError(ErrClosed, "Close has given up waiting").with(err.outcome))
 		}
 	}
-	if count == 0 {
-		return nil
-	}
-	text := fmt.Sprintf("Close has given up before the outcome of %d of the appends", count)
-	return newError(ErrClosed, text).with(outcome)
 }
