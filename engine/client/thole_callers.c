@@ -44,6 +44,9 @@ static int map_memory(struct thole *client)
 
 void thole_callers_fini(struct thole *client)
 {
+    while (client->callers.newest_flush != nullptr) {
+        thole_request_close(client->callers.newest_flush);
+    }
     losses_fini(&client->callers.losses);
     if (client->callers_memory != nullptr) {
         struct mem mem = client->callers_memory->mem;

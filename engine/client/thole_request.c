@@ -118,12 +118,19 @@ uint32_t thole_requests_step(struct thole *client, uint64_t now_ns)
          request = request->next) {
         work += request->result == -EINPROGRESS ? step(request, now_ns) : 0;
     }
+    for (; client->next_flush != nullptr && step(client->next_flush, now_ns) > 0; work++) {
+        client->next_flush = client->next_flush->next;
+    }
     return work;
 }
 
 uint64_t thole_requests_deadline_ns(const struct thole *client)
 {
     uint64_t due_ns = UINT64_MAX;
+    if (UNLIKELY(client->next_flush != nullptr)) {
+        due_ns =
+            client->next_flush->begun_ns == 0 ? 0 : request_flush_deadline_ns(client->next_flush);
+    }
     for (const struct thole_request *request = client->requests; request != NULL;
          request = request->next) {
         if (request->result == -EINPROGRESS) {
@@ -145,7 +152,7 @@ bool thole_requests_wait(const struct thole *client)
     while (request != NULL && request->result != -EINPROGRESS) {
         request = request->next;
     }
-    return request != NULL;
+    return request != NULL || client->next_flush != nullptr;
 }
 
 /* ---- The calls of the program ---- */
@@ -205,24 +212,57 @@ static bool is_plain_flush(const struct thole_query *query)
     return query->verb == THOLE_FLUSH && query->timeout_ns == 0 && query->value == 0;
 }
 
-/* A request that will end together with this one. Thousands of callers may flush at once, and each
- * request costs pages of memory, and time in each step. */
-static struct thole_request *find_equal(struct thole *client, const struct thole_query *query)
+/* Thousands of callers may flush at once. Their requests end in their order, so they have a list of
+ * their own, of which a step looks only at the oldest unfinished one. Equal ones are one request.
+ */
+static int begin_flush(struct thole *client, struct thole_request **request)
 {
-    struct thole_query known;
-    if (thole_struct_in("query", query, &known, offsetof(struct thole_query, reserved),
-                        &client->fault) != 0 ||
-        !is_plain_flush(&known)) {
-        return nullptr;
-    }
     thole_check_fork(client);
-    struct thole_request *other = client->requests;
-    while (other != nullptr &&
-           !(other->flush.end == writer_accepted(client->writer) && is_plain_flush(&other->query) &&
-             other->result == -EINPROGRESS && other->mem.base != nullptr)) {
-        other = other->next;
+    struct thole_request *newest = client->callers.newest_flush;
+    const uint64_t end = writer_accepted(client->writer);
+    if (newest != nullptr && newest->result == -EINPROGRESS && newest->flush.end == end) {
+        newest->flush.holder_count++;
+        *request = newest;
+        return 0;
     }
-    return other;
+    struct mem mem;
+    if (mem_open_untouched(&mem, sizeof **request) != 0) {
+        return thole_fail(client, -ENOMEM, "no memory for a request");
+    }
+    struct thole_request *begun = mem_alloc(&mem, "request", 1, sizeof *begun, 64);
+    begun->client = client;
+    begun->mem = mem;
+    begun->query.verb = THOLE_FLUSH;
+    begun->result = -EINPROGRESS;
+    begun->flush = (struct flush_wait){.end = end, .holder_count = 1, .previous = newest};
+    if (newest != nullptr) {
+        newest->next = begun;
+    }
+    client->callers.newest_flush = begun;
+    client->next_flush = client->next_flush != nullptr ? client->next_flush : begun;
+    *request = begun;
+    return 0;
+}
+
+static void close_flush(struct thole_request *request)
+{
+    struct thole *client = request->client;
+    if (--request->flush.holder_count > 0) {
+        return;
+    }
+    if (client->next_flush == request) {
+        client->next_flush = request->next;
+    }
+    if (request->flush.previous != nullptr) {
+        request->flush.previous->next = request->next;
+    }
+    if (request->next != nullptr) {
+        request->next->flush.previous = request->flush.previous;
+    } else {
+        client->callers.newest_flush = request->flush.previous;
+    }
+    struct mem mem = request->mem;
+    mem_close(&mem);
 }
 
 int thole_request_begin(struct thole *client,
@@ -230,10 +270,12 @@ int thole_request_begin(struct thole *client,
                         struct thole_request **request)
 {
     struct mem mem;
-    *request = find_equal(client, query);
-    if (*request != nullptr) {
-        (*request)->flush.sharer_count++;
-        return 0;
+    struct thole_query known;
+    *request = NULL;
+    if (thole_struct_in("query", query, &known, offsetof(struct thole_query, reserved),
+                        &client->fault) == 0 &&
+        is_plain_flush(&known)) {
+        return begin_flush(client, request);
     }
     if (mem_open(&mem, sizeof **request) != 0) {
         return thole_fail(client, -ENOMEM, "no memory for a request");
@@ -272,10 +314,9 @@ int thole_request_wait(struct thole_request *request, struct thole_answer *answe
     return result;
 }
 
-void thole_requests_abandon(struct thole *client)
+static void abandon(struct thole *client, struct thole_request *first)
 {
-    for (struct thole_request *request = client->requests; request != NULL;
-         request = request->next) {
+    for (struct thole_request *request = first; request != NULL; request = request->next) {
         if (request->result == -EINPROGRESS) {
             finish(request, thole_fail(client, -ECANCELED,
                                        "the request has stayed with the parent of this process"));
@@ -284,10 +325,17 @@ void thole_requests_abandon(struct thole *client)
     }
 }
 
+void thole_requests_abandon(struct thole *client)
+{
+    abandon(client, client->requests);
+    abandon(client, client->next_flush);
+    client->next_flush = nullptr;
+}
+
 void thole_request_close(struct thole_request *request)
 {
-    if (request != NULL && request->flush.sharer_count > 0) {
-        request->flush.sharer_count--;
+    if (request != NULL && request->flush.holder_count > 0) {
+        close_flush(request);
     } else if (request != NULL) {
         struct mem mem = request->mem;
         end(request);

@@ -19,7 +19,9 @@ struct flush_wait {
     uint64_t end;              /* The final outcomes below this append number. */
     uint64_t crowded_number;   /* The append number of a record that has found no room; 0: none. */
     struct wait_limit crowded; /* How long presumed repeats wait for that record. */
-    uint64_t sharer_count;     /* The further calls of thole_request_begin() that have got it. */
+    /* Only in the client's list of flushes: how often the program has yet to close it. */
+    uint64_t holder_count;
+    struct thole_request *previous;
 };
 
 struct thole_request {

@@ -350,6 +350,27 @@ static void flush_waits_for_earlier_appends_only(void **state)
     assert_int_equal(thole_pending(client), 0);
 }
 
+static void closed_flush_neither_ends_nor_delays_the_others(void **state)
+{
+    (void)state;
+    constexpr uint32_t COUNT = 9;
+    struct thole_request *requests[COUNT];
+    for (uint32_t i = 0; i < COUNT; i++) {
+        (void)send_refused(1);
+        requests[i] = begin_flush(0);
+    }
+    for (uint32_t i = 0; i < COUNT; i += 2) {
+        thole_request_close(requests[i]);
+    }
+    struct thole_request *last = begin_flush(0);
+    for (uint32_t i = 1; i < COUNT; i += 2) {
+        assert_int_equal(thole_request_wait(requests[i], nullptr, -1), 0);
+        assert_int_equal(thole_pending(client), 2 * (COUNT - 1 - i));
+    }
+    assert_int_equal(thole_request_wait(last, nullptr, -1), 0);
+    assert_int_equal(thole_pending(client), 0);
+}
+
 static void flush_has_only_its_own_time_limit(void **state)
 {
     (void)state;
@@ -537,6 +558,7 @@ int main(void)
         CALLERS_TEST(close_counts_the_appends_without_an_outcome_unless_they_are_cancelled),
         CALLERS_TEST(child_of_a_fork_learns_that_its_parent_has_kept_the_records),
         CALLERS_TEST(flush_waits_for_earlier_appends_only),
+        CALLERS_TEST(closed_flush_neither_ends_nor_delays_the_others),
         CALLERS_TEST(flush_has_only_its_own_time_limit),
         CALLERS_TEST(cancelled_outage_ends_no_session_and_stores_nothing),
         CALLERS_TEST(records_between_cancelled_ones_share_requests),
