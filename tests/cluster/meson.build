@@ -101,6 +101,7 @@ python_tests += {
   'cluster_cancel': ['python/test_cancel.py', ['faults'], {'timeout': 900}],
   'cluster_manual': ['client/test_manual.py', ['commands'], {'timeout': 900}],
   'cluster_outcomes': ['python/test_outcomes.py', ['commands'], {'timeout': 900}],
+  'cluster_losses': ['python/test_losses.py', ['commands']],
   'cluster_submit': ['python/test_submit.py', ['commands']],
   'cluster_pipes': ['tools/test_pipes.py', ['tools']],
   'cluster_pip': ['python/test_pip.py', ['tools'], {'timeout': 900}],

@@ -154,7 +154,7 @@ for outcome in ("refused", "unknown"):
     with thole.Client(path, session="forgetful") as log:
         log.set_first(1)
         appends = [log.submit(b"x", expect=expect) for expect in (0, None) * 7]
-        log.flush()
+        log.flush(check=False)
         assert appends[0].outcome == outcome
 """
 

@@ -21,7 +21,7 @@ class Holding(Light):
     def early_client(self, **more):
         """It has appended one durable record."""
         log = thole.Client(self.made.path, ack="early", **more)
-        self.addCleanup(log._close_now)
+        self.addCleanup(log._connection.close)  # Without a flush.
         log.append(b"first")
         log.flush()
         return log

@@ -15,9 +15,9 @@ This page describes the public names of the package `thole`. For an introduction
 SECTIONS = {
     "The blocking client": ["Client", "Append", "Records", "Lock"],
     "The client for asyncio": ["AsyncClient", "AsyncRecords", "AsyncLock"],
-    "Results": ["Record", "Bounds", "Session", "Status", "Node"],
+    "Results": ["Record", "Bounds", "Session", "Health", "Status", "Node"],
     "Exceptions": ["Error", "NotCommitted", "Refused", "TooManyNames", "Unknown", "Unconfirmed",
-                   "Unnoticed"],
+                   "Unavailable", "Unnoticed"],
     "Functions": ["fingerprint", "group_of_key", "version"],
     "Constants": ["START", "END", "OUTCOMES", "REASONS", "ROLES", "FORGOTTEN", "UNCOMPARED",
                   "NO_OFFSET", "GROUPS_MAX"],

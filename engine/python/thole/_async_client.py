@@ -5,22 +5,30 @@ import asyncio
 import contextlib
 import errno
 import os
+import sys
 from types import TracebackType
-from typing import AsyncIterator, Iterable, Optional, Type
+from typing import Any, AsyncIterator, Callable, Coroutine, Iterable, List, Optional, Type
 
 from . import _native
-from ._arguments import (Data, batch_of, bytes_of, duration_ns, flag_of, number_of,
+from ._arguments import (NO_LIMIT, Data, Limit, batch_of, bytes_of, duration_ns, flag_of, number_of,
                          seconds_or_forever, text_of)
-from ._async_appends import Entry, OffsetFuture, Submitted, numbers
+from ._async_appends import Entry, OffsetFuture, Submitted, calling_task, numbers
 from ._async_lock import AsyncLock, LockWatch
 from ._async_reads import AsyncRecords
 from ._connection import Connection, Payload
 from ._driver import Driver, yields_on_error
+from ._outcomes import Caller
 from ._reader import Reader, period_start, range_of
 from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request, trim_verb
-from ._settings import ConfigPath, Key, Settings
+from ._settings import ConfigPath, Key, Settings, hidden
 from ._times import Time, nanoseconds, tail_length
-from ._values import END, START, Error, Session, Status, WrongLoop, closed_error
+from ._values import END, START, Error, Health, Session, Status, WrongLoop, closed_error
+
+
+def _callers(connection: Connection, task: object) -> List[Caller]:
+    """A flush answers for the task that runs it, and for the one that has called it."""
+    tasks = dict.fromkeys([asyncio.current_task(), task])
+    return [connection.caller_of(one) for one in tasks if one is not None]
 
 
 class AsyncClient:
@@ -43,6 +51,7 @@ class AsyncClient:
                  key: Optional[Key] = None, net: Optional[str] = None,
                  group_count: int = 0, ack: str = "durable",
                  repeats: str = "check", touch_memory: bool = False) -> None:
+        key = hidden(key)
         if config is not None:  # It is opened later, perhaps in another working folder.
             config = os.path.join(os.getcwd(), os.fsdecode(text_of("config", config)))
         self._settings = Settings(
@@ -51,51 +60,55 @@ class AsyncClient:
         self._driver: Optional[Driver] = None
         self._is_closing = False  # The last flush has begun, and would miss further records.
         self._is_locking = False  # A lock() block has begun.
+        self._tenure = 1
+        self._handled = sys.exc_info()[1]  # The client may begin and end within a handler.
 
     async def __aenter__(self) -> AsyncClient:
         try:
             await self._opened()
-        except asyncio.CancelledError:
-            self._close_now()
+        except asyncio.CancelledError as error:
+            self._close_now(None, error)
             raise
         return self
 
     async def __aexit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
                         traceback: Optional[TracebackType]) -> None:
-        """A block that ends normally waits for the outcomes of its appends."""
+        """The end of the block is a close()."""
+        await self._close(None, value, NO_LIMIT, True)
+
+    def close(self, timeout: Optional[float] = None, *,
+              check: bool = True) -> Coroutine[Any, Any, int]:
+        """Refuse further appends, flush, and close the client, like that of Client. Appends that
+        have no outcome by then raise Unknown."""
+        cause = sys.exc_info()[1]
+        return self._close(calling_task(), None if cause is self._handled else cause,
+                           Limit(timeout), flag_of("check", check))
+
+    async def _close(self, task: object, cause: Optional[BaseException], limit: Limit,
+                     check: bool) -> int:
+        self._is_closing, self._handled, driver = True, None, self._driver
         try:
-            if value is None and self.pending > 0:
-                await self._flushed()
-            if value is None:
-                await self.close()
-            elif isinstance(value, Exception) and self._must_flush():
-                with contextlib.suppress(asyncio.TimeoutError, Error):
-                    await asyncio.wait_for(self._confirmed(), GIVE_UP_S)
-            elif self._driver is not None and self._driver.connection is not None:
-                self._driver.connection.end_repeats_at_exit(value)
+            if cause is not None:
+                limit = Limit(min(limit.seconds, GIVE_UP_S))
+            # A coroutine that is destroyed cannot wait.
+            if driver and (driver.connection or self.pending) and type(cause) is not GeneratorExit:
+                with contextlib.suppress(Error):  # The verdict counts what is still pending.
+                    await self._await_records(limit, _native.SKIP_CANCELLED)
+        except BaseException as error:
+            cause = error
+            raise
         finally:
-            self._close_now()
+            connection = self._close_now(task, cause)
+        if cause is not None or connection is None:
+            return 0
+        return connection.report(_callers(connection, task), check)
 
-    async def close(self) -> None:
-        """Close the client at once: it sends nothing more. Pending appends raise Unknown.
-        With `ack="early"` it refuses further appends, and flushes first."""
-        try:
-            if self._must_flush():
-                self._is_closing = True
-                await self.flush()
-            if self._driver is not None and self._driver.connection is not None:
-                self._driver.connection.end_repeats()
-        finally:
-            self._close_now()
-
-    def _must_flush(self) -> bool:
-        driver = self._driver
-        return (driver is not None and not driver.is_closed and self._settings.ack == "early" and
-                (driver.connection is not None or self.pending > 0))
-
-    def _close_now(self) -> None:
-        if self._driver is None or not self._driver.is_closed:
-            self._get_driver().close()
+    def _close_now(self, task: object, cause: Optional[BaseException]) -> Optional[Connection]:
+        driver = self._driver if self._driver and self._driver.is_closed else self._get_driver()
+        driver.stop()
+        if driver.connection is not None:
+            driver.connection.close_for(_callers(driver.connection, task), cause)
+        return driver.connection
 
     def _get_driver(self) -> Driver:
         driver = self._driver = self._driver or Driver(self._settings)
@@ -108,84 +121,102 @@ class AsyncClient:
 
     @yields_on_error
     async def _opened(self) -> Connection:
-        return await self._get_driver().until(lambda _: True)
+        return await self._get_driver().opened()
 
     @yields_on_error
     async def _ask(self, verb: int, timeout: Optional[float], name: str = "",
                    value: int = 0) -> Request:
-        driver = self._get_driver()
         request = Request(await self._opened(), verb, timeout, name, value)
+        await self._complete(request, NO_LIMIT)
+        return request
+
+    async def _complete(self, request: Request, limit: Limit) -> Optional[Error]:
+        """Returns the error for the time limit, if that has passed."""
+        driver = self._get_driver()
         try:
-            await driver.until(lambda _: request.has_ended(), request.close)
-            return request
+            has_ended = await driver.until(lambda _: request.has_ended(), limit, request.close)
+            return None if has_ended else request.timeout_error(limit)
         finally:
             request.close()
             driver.step_soon()
 
     # ---- Appends ----
 
-    def _queue(self, data: Payload, expect: Optional[int],
-               future: Optional[OffsetFuture] = None) -> Entry:
+    def _queue(self, tenure: int, data: Payload, expect: Optional[int],
+               submitter: object = None) -> Entry:
         driver = self._get_driver()
         if self._is_closing:
             raise closed_error()
-        caller = driver.loop.create_future()
-        entry = Entry(data, expect, future or caller, caller)
-        if self._settings.ack == "early":
-            entry._submitter = asyncio.current_task()
+        waiter = driver.loop.create_future()
+        entry = Entry(tenure, data, expect, waiter if submitter is None else Submitted(), waiter)
         driver.appends.backlog.append(entry)
         driver.step_soon()
-        if future is not None and driver.connection is not None:
-            driver.appends.offer(driver.connection)
+        if submitter is not None:
+            entry.task = submitter
+            if driver.connection is not None:
+                driver.appends.offer(driver.connection)
+        elif self._settings.ack == "early":  # Otherwise the task gets every failure.
+            entry.task = asyncio.current_task()
         return entry
 
     def _withdraw(self, entry: Entry) -> None:
-        entry.is_withdrawn, entry._is_awaited = True, False
-        if self._driver is not None:
-            self._driver.appends.has_cancelled = True
-            self._driver.step_soon()
+        entry.waiter.cancel()
+        driver = self._driver
+        if driver is not None and driver.connection is not None and not driver.is_closed:
+            driver.connection.call(_native.library.thole_cancel, entry._tag)
+            driver.connection.notice(entry)
+            driver.step_soon()
 
-    async def _wait(self, entry: Entry) -> OffsetFuture:
-        try:
-            await entry.caller
+    async def _submit(self, tenure: int, convert: Callable[[Any], Payload], data: object,
+                      expect: Optional[int], task: object) -> OffsetFuture:
+        try:  # As yields_on_error(), without a further coroutine for each record.
+            entry = self._queue(tenure, convert(data), expect, task or asyncio.current_task())
+            await entry.waiter
             return entry.future
         except asyncio.CancelledError:
             self._withdraw(entry)
             raise
-
-    async def submit(self, data: Data, expect: Optional[int] = None) -> OffsetFuture:
-        """Queue a record, and return the future of its offset. Waits only if too many appends have
-        no outcome. Cancelling the future does not withdraw the record."""
-        try:  # As yields_on_error(), without a further coroutine for each record.
-            return await self._wait(self._queue(bytes_of(data), expect, Submitted()))
         except Error:
             await asyncio.sleep(0)
             raise
 
-    async def append(self, data: Data, expect: Optional[int] = None) -> Optional[int]:
-        """Append a record and return its offset. A cancelled append may still be committed."""
+    @yields_on_error
+    async def _append(self, tenure: int, convert: Callable[[Any], Payload], data: object,
+                      expect: Optional[int]) -> Optional[int]:
+        entry = self._queue(tenure, convert(data), expect)
         try:
-            entry = self._queue(bytes_of(data), expect)
-        except Error:
-            await asyncio.sleep(0)
-            raise
-        try:  # As _wait(). In a burst each further coroutine slows the garbage collector.
-            return await entry.caller
+            return await entry.waiter
         except asyncio.CancelledError:
             self._withdraw(entry)
             raise
 
-    @yields_on_error
-    async def submit_batch(self, records: Iterable[Data],
-                           expect: Optional[int] = None) -> OffsetFuture:
-        """Like submit(), for records that are committed together, or not at all."""
-        return await self._wait(self._queue(batch_of(records), expect, Submitted()))
+    def submit(self, data: Data, expect: Optional[int] = None) -> Coroutine[Any, Any, OffsetFuture]:
+        """Queue a record, and return the future of its offset. Waits only if too many appends have
+        no outcome. Cancelling the future does not withdraw the record."""
+        return self._submit(self._tenure, bytes_of, data, expect, calling_task())
 
-    @yields_on_error
+    async def append(self, data: Data, expect: Optional[int] = None) -> Optional[int]:
+        """Append a record and return its offset. A cancelled append may still be committed."""
+        try:
+            entry = self._queue(self._tenure, bytes_of(data), expect)
+        except Error:
+            await asyncio.sleep(0)
+            raise
+        try:  # As _append(). In a burst each further coroutine slows the garbage collector.
+            return await entry.waiter
+        except asyncio.CancelledError:
+            self._withdraw(entry)
+            raise
+
+    def submit_batch(self, records: Iterable[Data],
+                     expect: Optional[int] = None) -> Coroutine[Any, Any, OffsetFuture]:
+        """Like submit(), for records that are committed together, or not at all."""
+        return self._submit(self._tenure, batch_of, records, expect, calling_task())
+
     async def append_batch(self, records: Iterable[Data],
                            expect: Optional[int] = None) -> Optional[int]:
         """Append a batch and return the offset of its first record."""
-        return (await self._wait(self._queue(batch_of(records), expect))).result()
+        return await self._append(self._tenure, batch_of, records, expect)
 
     @property
     def pending(self) -> int:
@@ -194,24 +225,26 @@ class AsyncClient:
         return 0 if driver is None else len(driver.appends.backlog) + len(driver.appends.accepted)
 
     @yields_on_error
-    async def _flushed(self) -> Connection:
+    async def _await_records(self, limit: Limit, option: int = 0) -> Connection:
+        """The wait of a flush."""
         driver, number = self._get_driver(), next(numbers)
-        connection = await driver.until(lambda _: not driver.appends.has_any_before(number))
-        return await self._confirmed() if connection.is_early else connection
+        await driver.until(lambda _: not driver.appends.has_backlog_before(number), limit)
+        request = Request(connection := await driver.opened(), _native.FLUSH, None, value=option)
+        if driver.appends.has_backlog_before(number):
+            raise request.timeout_error(limit)
+        if error := await self._complete(request, limit):
+            raise error
+        return connection
 
-    async def _confirmed(self) -> Connection:
-        count = (await self._opened()).count_early()
-        return await self._get_driver().until(lambda opened: opened.has_ended_early(count))
-
-    @yields_on_error
-    async def flush(self, *, check: bool = False) -> int:
+    def flush(self, timeout: Optional[float] = None, *,
+              check: bool = True) -> Coroutine[Any, Any, int]:
         """Wait until every earlier append has an outcome. Returns or raises like that of Client."""
-        check = flag_of("check", check)
-        connection = await self._flushed()
-        await self._get_driver().until(lambda _: not connection.awaits_repeats())
-        connection.report_early(asyncio.current_task())
-        connection.end_repeats()
-        return connection.tallies.report(asyncio.current_task(), check)
+        return self._flush(calling_task(), Limit(timeout), flag_of("check", check))
+
+    async def _flush(self, task: object, limit: Limit, check: bool) -> int:
+        connection = await self._await_records(limit)
+        await asyncio.sleep(0)  # After the verdict a cancellation would replace it.
+        return connection.report(_callers(connection, task), check)
 
     # ---- The session ----
 
@@ -234,9 +267,10 @@ class AsyncClient:
         self._get_driver().appends.offer(connection)  # `next` counts the earlier appends.
         return connection.session()
 
-    @yields_on_error
     async def set_key(self, key: Key) -> None:
         """Use this line of `thole key new` from now on."""
+        key = hidden(key)
+        await asyncio.sleep(0)  # In place of yields_on_error(), whose arguments would show the key.
         (await self._opened()).set_key(key)
         self._get_driver().step_soon()
 
@@ -250,9 +284,9 @@ class AsyncClient:
         """Continue after the session has stopped. If it has not, nothing changes, so each task
         whose append has failed may call this."""
         opened = self._get_driver().connection
-        failed_before = 0 if opened is None else opened.early.counts.failed
-        connection = await self._flushed()
-        connection.early.check_wait(failed_before)
+        failed_before = 0 if opened is None else opened.count_failed_early()
+        connection = await self._await_records(NO_LIMIT)
+        connection.check_early(failed_before)
         if connection.uses_lock or connection.session().stopped != "none":
             connection.reopen()
 
@@ -264,44 +298,64 @@ class AsyncClient:
 
     @contextlib.asynccontextmanager
     async def lock(self, name: str, *, lease: float = 0.0, wait: Optional[float] = None,
-                   cancel: bool = False) -> AsyncIterator[AsyncLock]:
+                   cancel: bool = False,
+                   timeout: Optional[float] = None) -> AsyncIterator[AsyncLock]:
         """Hold a lock during an `async with` block. The loop renews the lease. The lock belongs to
-        the client, so tasks that contend need a client each.
+        the client, so tasks that contend need a client each. The block ends like that of Lock.
 
         If the lock is lost, the end of the block raises Error with errno.ENOLCK. With `cancel` the
         loss ends the block at once. Otherwise it ends lost() of the lock, or causes a warning."""
         holder = asyncio.current_task() if flag_of("cancel", cancel) else None
         wait_s, lease_ns = seconds_or_forever("wait", wait), duration_ns("lease", lease)
+        limit = Limit(timeout)
         if self._is_locking:
             await asyncio.sleep(0)  # The block can only end while this task yields.
             raise Error(errno.EBUSY, "the client is in a lock() block already: give each contender "
                         "its own client")
         self._is_locking = True
         try:
-            connection = await self._flushed()
-            try:
-                lock = AsyncLock((await self._ask(_native.LOCK, wait_s, name, lease_ns)).value)
-            except asyncio.CancelledError:
-                await self._give_up_lock()  # The cluster may have granted it just now.
-                raise
+            connection = await self._await_records(limit)
+            request = Request(connection, _native.LOCK, wait_s, name, lease_ns)
+            lock = await self._acquire(request, limit)
             connection.uses_lock = True
-            lock._watch = LockWatch(self._get_driver(), name, holder)
+            lock._tenure = self._tenure = connection.call(_native.library.thole_tenure)
+            lock._client, lock._watch = self, LockWatch(self._get_driver(), name, holder)
             try:
                 yield lock
-                await self._flushed()
+                await self._await_records(NO_LIMIT)
             except BaseException as error:
                 if lock._watch.stop() and isinstance(error, asyncio.CancelledError):
                     connection.call_checked(_native.library.thole_lock_left_ms)  # Says why.
                 await self._give_up_lock()
                 raise
             lock._watch.stop()
-            if not connection.holds_lock():
-                loss = connection.error(-errno.ENOLCK)
-                await self._give_up_lock()
-                raise loss
-            await self._ask(_native.UNLOCK, None)
+            failure = await self._release(connection)
+            connection.report_lock(connection.caller_of(asyncio.current_task()), failure)
         finally:
             self._is_locking = False
+
+    @yields_on_error
+    async def _acquire(self, request: Request, limit: Limit) -> AsyncLock:
+        error: Optional[BaseException]
+        try:
+            error = await self._complete(request, limit)
+        except asyncio.CancelledError as cancellation:
+            error = cancellation
+        if error is not None:
+            await self._give_up_lock()  # The cluster may have granted it just now.
+            raise error
+        return AsyncLock(request.value)
+
+    async def _release(self, connection: Connection) -> Optional[Error]:
+        if not connection.holds_lock():
+            loss = connection.error(-errno.ENOLCK)
+            await self._give_up_lock()
+            return loss
+        try:
+            await self._ask(_native.UNLOCK, None)
+        except Error as error:
+            return error
+        return None
 
     async def _give_up_lock(self) -> None:
         with contextlib.suppress(Error):  # The caller gets the exception that led here.
@@ -316,21 +370,22 @@ class AsyncClient:
     def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
              node: int = 0, since: Optional[Time] = None, until: Optional[Time] = None,
              previous: int = 0, stale: bool = False, accept_trimmed: bool = False,
-             linearizable: Optional[bool] = None) -> AsyncRecords:
+             linearizable: Optional[bool] = None, timeout: Optional[float] = None) -> AsyncRecords:
         """Returns an iterator of committed records for `async for`."""
         return AsyncRecords(self._get_driver, Reader(
             range_of(start, count, last, follow=follow, node=node, since=since, until=until,
                      stale=stale, accept_trimmed=accept_trimmed, linearizable=linearizable),
-            previous))
+            previous), timeout)
 
     def tail(self, last: Optional[int] = None, *, count: int = 0, node: int = 0,
              since: Optional[Time] = None, until: Optional[Time] = None, stale: bool = False,
-             accept_trimmed: bool = False, linearizable: Optional[bool] = None) -> AsyncRecords:
+             accept_trimmed: bool = False, linearizable: Optional[bool] = None,
+             timeout: Optional[float] = None) -> AsyncRecords:
         """The last records, and then all new ones. `last` is 10, or unlimited with `since`. It
         counts from where the log ends at the first iteration, or at bounds() of the iterator."""
         return self.read(END, count, last=tail_length(last, since), follow=True, node=node,
                          since=since, until=until, stale=stale, accept_trimmed=accept_trimmed,
-                         linearizable=linearizable)
+                         linearizable=linearizable, timeout=timeout)
 
     async def offset_at(self, when: Time, *, stale: bool = False,
                         accept_trimmed: bool = False) -> int:
@@ -366,6 +421,13 @@ class AsyncClient:
         """Remove the whole segments below the offset `before`. Returns where the log begins."""
         verb = trim_verb(force, up_to_readers)
         return (await self._ask(verb, timeout, value=number_of("before", before))).value
+
+    def health(self) -> Health:
+        """The client's own view of the cluster. It is no coroutine, because it never waits."""
+        driver, health = self._get_driver(), Health(None, None, 0, 0, None, False)
+        if driver.connection is not None:
+            health = driver.connection.health()
+        return health._replace(queued_bytes=health.queued_bytes + driver.appends.backlog_bytes())
 
     async def status(self, timeout: float = 1.0) -> Status:
         """The status of every member. Waits at most `timeout` seconds for their answers."""

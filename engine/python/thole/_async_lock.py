@@ -4,10 +4,15 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import warnings
-from typing import Any, NamedTuple, Optional
+from typing import TYPE_CHECKING, Any, Coroutine, Iterable, NamedTuple, Optional
 
+from ._arguments import Data, batch_of, bytes_of
+from ._async_appends import OffsetFuture, calling_task
 from ._driver import Driver
 from ._values import Error, Unnoticed
+
+if TYPE_CHECKING:
+    from ._async_client import AsyncClient
 
 
 class _LockFields(NamedTuple):
@@ -15,9 +20,30 @@ class _LockFields(NamedTuple):
 
 
 class AsyncLock(_LockFields):
-    """The lock of an `async with` block."""
+    """The lock of an `async with` block. Its appends raise Error with errno.ENOLCK once this tenure
+    has ended, even if the client holds the lock again."""
 
+    _client: AsyncClient
+    _tenure: int
     _watch: LockWatch
+
+    def submit(self, data: Data, expect: Optional[int] = None) -> Coroutine[Any, Any, OffsetFuture]:
+        """Like AsyncClient.submit()."""
+        return self._client._submit(self._tenure, bytes_of, data, expect, calling_task())
+
+    async def append(self, data: Data, expect: Optional[int] = None) -> Optional[int]:
+        """Like AsyncClient.append()."""
+        return await self._client._append(self._tenure, bytes_of, data, expect)
+
+    def submit_batch(self, records: Iterable[Data],
+                     expect: Optional[int] = None) -> Coroutine[Any, Any, OffsetFuture]:
+        """Like AsyncClient.submit_batch()."""
+        return self._client._submit(self._tenure, batch_of, records, expect, calling_task())
+
+    async def append_batch(self, records: Iterable[Data],
+                           expect: Optional[int] = None) -> Optional[int]:
+        """Like AsyncClient.append_batch()."""
+        return await self._client._append(self._tenure, batch_of, records, expect)
 
     async def lost(self) -> None:
         """Wait until the client no longer holds the lock."""

@@ -4,7 +4,9 @@ from __future__ import annotations
 import asyncio
 from typing import Callable, List, Optional
 
+from ._arguments import Limit
 from ._batches import Batches
+from ._connection import Connection
 from ._driver import Driver, yields_on_error
 from ._reader import Reader
 from ._values import Bounds, Record
@@ -14,7 +16,9 @@ class AsyncRecords:
     """Committed records in order, each once, for `async for`. It never waits within a batch. A
     cancelled wait loses no record. Errors are as for the iterators of a Client."""
 
-    def __init__(self, get_driver: Callable[[], Driver], reader: Reader) -> None:
+    def __init__(self, get_driver: Callable[[], Driver], reader: Reader,
+                 timeout: Optional[float]) -> None:
+        self._timeout = Limit(timeout).seconds
         self._get_driver = get_driver
         self._driver: Optional[Driver] = None
         self._reader = reader
@@ -33,8 +37,7 @@ class AsyncRecords:
     @yields_on_error
     async def bounds(self) -> Bounds:
         """Begin the read now if it has not begun, and return where the log started and ended."""
-        self._driver = self._get_driver()
-        await self._driver.until(self._reader.has_bounds)
+        await self._wait(self._reader.has_bounds)
         return self._reader.bounds()
 
     def batches(self) -> AsyncBatches:
@@ -49,14 +52,19 @@ class AsyncRecords:
             self._batches.close(self._driver.connection)
             self._driver.step_soon()
 
+    async def _wait(self, check: Callable[[Connection], bool]) -> None:
+        driver = self._driver = self._get_driver()
+        limit = Limit(self._timeout)
+        if not await driver.until(check, limit):
+            raise self._reader.timeout_error(await driver.opened(), limit)
+
     @yields_on_error
     async def _fetch(self) -> None:
         """Wait until records are held."""
         reader = self._reader
         if not reader.is_over and not reader.held.records:
-            self._driver = self._get_driver()
             async with self._turn:
-                await self._driver.until(reader.has_news)
+                await self._wait(reader.has_news)
         reader.raise_error()
         if reader.is_over:
             raise StopAsyncIteration
@@ -65,7 +73,7 @@ class AsyncRecords:
     async def _search(self) -> None:
         """Wait for a step of the search for the first held batch."""
         async with self._turn:
-            await self._get_driver().until(self._batches.advance)
+            await self._wait(self._batches.advance)
         self._batches.raise_error()
 
 

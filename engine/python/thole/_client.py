@@ -4,6 +4,7 @@ from __future__ import annotations
 import collections
 import contextlib
 import errno
+import sys
 import threading
 from time import monotonic
 from types import TracebackType
@@ -14,14 +15,14 @@ from ._arguments import (NO_LIMIT, Data, Limit, batch_of, bytes_of, duration_ns,
                          seconds_or_forever, utf8_of)
 from ._connection import Connection, Payload
 from ._native import library
-from ._outcomes import Outcome
+from ._outcomes import Caller, Cause, Outcome
 from ._reader import Reader, period_start, range_of
 from ._reads import Latest, Queues, Records
 from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request, trim_verb
-from ._settings import ConfigPath, GroupOfKey, Key, Settings
+from ._settings import ConfigPath, GroupOfKey, Key, Settings, hidden
 from ._times import Time, nanoseconds, tail_length
-from ._values import (END, GROUPS_MAX, START, Abandoned, Error, InvalidValue, Session, Status,
-                      Unknown)
+from ._values import (END, GROUPS_MAX, START, Abandoned, Error, Health, InvalidValue, Session,
+                      Status, Unknown)
 from ._waiting import WAIT_MS, Waiting, yield_to_greenlets
 
 
@@ -39,7 +40,7 @@ def group_of_key(key: Union[str, bytes], group_count: int) -> int:
 
 class Append(Outcome):
     """An append whose outcome result() waits for. That of a batch describes its first record. A
-    failed one causes a warning if the program drops it without a look at its outcome."""
+    failed one fails the next flush, unless the program has looked at its outcome."""
 
     _waiting: Waiting
 
@@ -51,6 +52,10 @@ class Append(Outcome):
                 raise Abandoned from None
             raise
 
+    def _look(self, failure: Cause) -> Cause:
+        self._waiting.connection.notice(self)
+        return failure
+
     def result(self, timeout: Optional[float] = None) -> Optional[int]:
         """Wait for the outcome. Returns the offset, or raises Refused or Unknown. After `timeout`
         seconds it raises Error with errno.ETIMEDOUT, and the append continues."""
@@ -59,7 +64,9 @@ class Append(Outcome):
             raise Error(errno.ETIMEDOUT, self._waiting.connection.with_cause(
                 f"the append has no outcome after {timeout} s", limit))
         if self._failure is not None:
-            raise self._failure.look().error()
+            error = self._failure.error()
+            self._waiting.connection.notice(self)
+            raise error
         return self._offset
 
     @property
@@ -69,7 +76,7 @@ class Append(Outcome):
             return None
         if self._is_early:
             return "replicated"
-        return "committed" if self._failure is None else self._failure.look().outcome
+        return "committed" if self._failure is None else self._look(self._failure).outcome
 
     @property
     def offset(self) -> Optional[int]:
@@ -79,21 +86,23 @@ class Append(Outcome):
     @property
     def reason(self) -> str:
         """One of REASONS. It is "none" unless the append has failed."""
-        return "none" if self._failure is None else self._failure.look().reason
+        return "none" if self._failure is None else self._look(self._failure).reason
 
     @property
     def detail(self) -> int:
         """The `detail` of the exception that result() raises, or 0."""
-        return 0 if self._failure is None else self._failure.look().detail
+        return 0 if self._failure is None else self._look(self._failure).detail
 
 
 class Lock:
-    """A lock that Client.lock() has acquired. The end of a `with` block releases it."""
+    """One tenure of a lock, from Client.lock(). Its appends raise Error with errno.ENOLCK once that
+    tenure has ended, even if the client holds the lock again."""
 
     token: int  # The fencing token, which grows with each holder.
 
     def __init__(self, client: Client) -> None:
         self._client = client
+        self._tenure = client._tenure
         self.token = client.session.epoch
 
     def __enter__(self) -> Lock:
@@ -101,11 +110,35 @@ class Lock:
 
     def __exit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
                  traceback: Optional[TracebackType]) -> None:
-        if value is None:
-            self._client.unlock()
-        else:
-            with contextlib.suppress(Error):  # The caller gets the exception that ended the block.
-                self._client.unlock(GIVE_UP_S)
+        """The end of the block releases the lock. A normal end then raises like flush(). If the
+        release has failed too, it raises that error, with the failed append as its `__cause__`."""
+        client, failure = self._client, None
+        try:
+            client.unlock(None if value is None else GIVE_UP_S)
+        except Error as error:
+            failure = error
+        if value is None:  # Otherwise the caller gets the exception that ended the block.
+            client._connection.report_lock(client._get_caller(), failure)
+
+    def submit(self, data: Data, expect: Optional[int] = None, *,
+               timeout: Optional[float] = None) -> Append:
+        """Like Client.submit()."""
+        return self._client._submit(self._tenure, bytes_of(data), expect, Limit(timeout), True)
+
+    def append(self, data: Data, expect: Optional[int] = None, *,
+               timeout: Optional[float] = None) -> Optional[int]:
+        """Like Client.append()."""
+        return self._client._append(self._tenure, bytes_of(data), expect, timeout)
+
+    def submit_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
+                     timeout: Optional[float] = None) -> Append:
+        """Like Client.submit_batch()."""
+        return self._client._submit(self._tenure, batch_of(records), expect, Limit(timeout), True)
+
+    def append_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
+                     timeout: Optional[float] = None) -> Optional[int]:
+        """Like Client.append_batch()."""
+        return self._client._append(self._tenure, batch_of(records), expect, timeout)
 
 
 class Client:
@@ -139,11 +172,15 @@ class Client:
                  key: Optional[Key] = None, net: Optional[str] = None,
                  group_count: int = 0, ack: str = "durable",
                  repeats: str = "check", touch_memory: bool = False) -> None:
+        key = hidden(key)
         self._connection = Connection(Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
             net, group_count, ack, repeats, touch_memory))
         self._waiting = Waiting(self._connection)
         self._latest = Latest()
+        self._local = threading.local()  # Under gevent each greenlet has its own.
+        self._tenure = 1
+        self._handled = sys.exc_info()[1]  # The client may begin and end within a handler.
         self._locker: Optional[threading.Thread] = None  # From lock() to unlock().
         self._reopener: Optional[threading.Thread] = None
         self._held_lock = False  # When the program last heard of it.
@@ -153,35 +190,43 @@ class Client:
 
     def __exit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
                  traceback: Optional[TracebackType]) -> None:
-        """A block that ends normally waits for the outcomes of its appends."""
-        try:
-            self._connection.is_closing = self._connection.is_early
-            if value is None and self._connection.is_usable():
-                self.flush()
-            elif self._connection.is_usable():
-                self._await_confirmations(Limit(GIVE_UP_S))
-                self._connection.end_repeats_at_exit(value)
-        finally:
-            self._close_now()
+        """The end of the block is a close()."""
+        self._close(value, NO_LIMIT, True)
 
-    def close(self) -> None:
-        """Close the client at once. Appends without an outcome stay unknown, with a warning.
-        With `ack="early"` it refuses further appends, and flushes first."""
-        try:
-            if self._connection.is_early and self._connection.is_usable():
-                self._connection.is_closing = True
-                self.flush()
-            self._connection.end_repeats()
-        finally:
-            self._close_now()
+    def close(self, timeout: Optional[float] = None, *, check: bool = True) -> int:
+        """Refuse further appends, flush, and close the client. Returns or raises like flush().
+        Appends that have no outcome after `timeout` seconds count as failed.
 
-    def _close_now(self) -> None:
-        if self._connection.is_usable():
-            with self._connection.exclusive():
+        During an exception, as in `finally` or `except`, it waits at most half a second, and warns
+        instead of raising. After sys.exit(0) a loss then changes the exit code to 1."""
+        cause = sys.exc_info()[1]
+        return self._close(None if cause is self._handled else cause, Limit(timeout),
+                           flag_of("check", check))
+
+    def _close(self, cause: Optional[BaseException], limit: Limit, check: bool) -> int:
+        connection = self._connection
+        if connection.is_inherited():
+            connection.close()
+            return 0
+        callers, self._handled = [self._get_caller()], None
+        try:
+            connection.is_closing = True
+            if cause is not None:
+                self._waiting.may_block, limit = False, Limit(min(limit.seconds, GIVE_UP_S))
+            with contextlib.suppress(Error):  # The verdict counts what is still pending.
+                self._waiting.flush(limit, _native.SKIP_CANCELLED)
+        except BaseException as error:
+            cause = error
+            raise
+        finally:
+            with connection.exclusive():
                 self._waiting.notify()
-                self._connection.close()
-        else:
-            self._connection.close()
+                connection.close_for(callers, cause)
+        return 0 if cause is not None else connection.report(callers, check)
+
+    def _get_caller(self) -> Caller:
+        caller = self._local.caller = self._connection.caller_of(threading.current_thread())
+        return caller
 
     def _open_read(self) -> Optional[Reader]:
         """The read that returned the last record, if the caller still has its iterator."""
@@ -213,42 +258,47 @@ class Client:
 
     # ---- Appends ----
 
-    def _submit(self, data: Payload, expect: Optional[int], limit: Limit,
-                is_awaited: bool) -> Append:
+    def _submit(self, tenure: int, data: Payload, expect: Optional[int], limit: Limit,
+                sends: bool) -> Append:
         # A constructor would be slow. An attribute that is added later would cost a dictionary.
         append = Append()
         append._waiting = self._waiting
-        append._submitter = threading.current_thread()
         append._offset = append._failure = None
         append._is_done = False
-        append._is_awaited = is_awaited
         append.sequence = 0
         try:
-            if not self._connection.offer(append, data, expect):
-                self._wait_for_room(append, data, expect, limit)
+            append._caller = self._local.caller
+        except AttributeError:
+            append._caller = self._get_caller()
+        try:
+            if not self._connection.offer(append, tenure, data, expect):
+                self._wait_for_room(append, tenure, data, expect, limit)
         except Error:
             yield_to_greenlets()
             raise
-        if is_awaited:  # Otherwise the caller's wait sends it.
+        if sends:  # Otherwise the caller's wait sends it.
             if self._waiting.watched_until_s:
                 self._waiting.send_soon()
             elif monotonic() >= self._waiting.send_due_s:
                 self._waiting.send(limit)
         return append
 
-    def _wait_for_room(self, append: Append, data: Payload, expect: Optional[int],
+    def _wait_for_room(self, append: Append, tenure: int, data: Payload, expect: Optional[int],
                        limit: Limit) -> None:
-        if not self._waiting.until(lambda: self._connection.offer(append, data, expect), limit):
+        if not self._waiting.until(lambda: self._connection.offer(append, tenure, data, expect),
+                                   limit):
             raise Error(errno.ETIMEDOUT, self._connection.with_cause(
                 f"nothing was appended: the client had no room within {limit.seconds:g} s", limit))
 
-    def _append(self, data: Payload, expect: Optional[int],
+    def _append(self, tenure: int, data: Payload, expect: Optional[int],
                 timeout: Optional[float]) -> Optional[int]:
         limit = NO_LIMIT if timeout is None else Limit(timeout)
-        append = self._submit(data, expect, limit, False)  # The caller gets a result or an error.
+        append = self._submit(tenure, data, expect, limit, False)
         if not append._wait(limit):
-            raise Unknown("unknown", "timed_out", 0, 0,
-                          self._connection.with_cause("the append continues", limit))
+            error = Unknown("unknown", "timed_out", 0, 0,
+                            self._connection.with_cause("the append continues", limit))
+            self._connection.notice(append)
+            raise error
         return append.result()
 
     def submit(self, data: Data, expect: Optional[int] = None, *,
@@ -259,24 +309,24 @@ class Client:
         Records that follow within 5 ms stay queued until a later call, so end a burst with poll(0)
         or flush(). The call waits if too many appends have no outcome. After a pause it also waits
         up to 0.25 s, or `timeout`, until the client has a leader and a session."""
-        return self._submit(data if isinstance(data, bytes) else bytes_of(data), expect,
-                            NO_LIMIT if timeout is None else Limit(timeout), True)
+        return self._submit(self._tenure, data if isinstance(data, bytes) else bytes_of(data),
+                            expect, NO_LIMIT if timeout is None else Limit(timeout), True)
 
     def append(self, data: Data, expect: Optional[int] = None, *,
                timeout: Optional[float] = None) -> Optional[int]:
         """Append a record, wait for its outcome, and return its offset."""
-        return self._append(bytes_of(data), expect, timeout)
+        return self._append(self._tenure, bytes_of(data), expect, timeout)
 
     def submit_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
                      timeout: Optional[float] = None) -> Append:
         """Like submit(), for records that are committed together at adjacent offsets, or not at
         all. Raises Error with errno.EMSGSIZE if they exceed the limits of a batch."""
-        return self._submit(batch_of(records), expect, Limit(timeout), True)
+        return self._submit(self._tenure, batch_of(records), expect, Limit(timeout), True)
 
     def append_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
                      timeout: Optional[float] = None) -> Optional[int]:
         """Append a batch, wait for its outcome, and return the offset of its first record."""
-        return self._append(batch_of(records), expect, timeout)
+        return self._append(self._tenure, batch_of(records), expect, timeout)
 
     @property
     def pending(self) -> int:
@@ -288,49 +338,26 @@ class Client:
             connection.settle()
             return int(connection.call_held(library.thole_pending))
 
-    def _await_confirmations(self, limit: Limit) -> bool:
-        connection = self._connection
-        if not connection.is_early:
-            return True
-        with connection.exclusive():
-            count = connection.count_early()
-        return self._waiting.until(lambda: connection.has_ended_early(count), limit)
-
-    def flush(self, timeout: Optional[float] = None, *, check: bool = False) -> int:
-        """Wait until every append has an outcome, except those that other threads begin later.
-        Returns the number of appends that have failed since the last flush, unless the program has
-        already looked at their outcomes. With `check` it raises the first of these failures
-        instead. The flush of another thread does not hide the failures of this thread's records.
+    def flush(self, timeout: Optional[float] = None, *, check: bool = True) -> int:
+        """Wait until every earlier append has an outcome. Raises the first failure since the last
+        flush, unless the program has looked at that outcome. With `check=False` it returns the
+        number of these failures instead. The flush of another thread does not hide the failures of
+        this thread's records.
 
         With `ack="early"` it also waits until the records are durable, and raises Unconfirmed
         whatever `check` is. Trimmed repeats without a later match always raise Unknown."""
-        connection = self._connection
-        check = flag_of("check", check)
-        with connection.exclusive():
-            # The copy is one step, whereas a signal handler could append during an iteration.
-            last = next(reversed(connection.appends.copy().values()), None)
-
-        def is_flushed() -> object:
-            return self.pending == 0 or (len(connection.threads) > 1 and last and last.done() and
-                                         not connection.awaits_repeats())
-        limit = Limit(timeout)
-        if not self._waiting.until(is_flushed, limit):
-            raise Error(errno.ETIMEDOUT, connection.with_cause(
-                f"some appends have no outcome after {timeout} s", limit))
-        if not self._await_confirmations(limit):
-            raise Error(errno.ETIMEDOUT, connection.with_cause(
-                f"some records are not durable after {timeout} s", limit))
-        with connection.exclusive():
-            connection.report_early(threading.current_thread())
-            connection.end_repeats()
-            return connection.tallies.report(threading.current_thread(), check)
+        check, limit = flag_of("check", check), Limit(timeout)
+        if error := self._waiting.flush(limit):
+            raise error
+        yield_to_greenlets()
+        return self._connection.report([self._get_caller()], check)
 
     # ---- The session ----
 
     def _ask(self, verb: int, timeout: Optional[float], name: str = "", value: int = 0) -> Request:
-        with contextlib.closing(Request(self._connection, verb, timeout, name, value)) as request:
-            self._waiting.until(request.has_ended, NO_LIMIT)
-            return request
+        request = Request(self._connection, verb, timeout, name, value)
+        self._waiting.complete(request, NO_LIMIT)
+        return request
 
     def connect(self, timeout: Optional[float] = SESSION_WAIT_S) -> Session:
         """Open the session now, and return it. It has used `next` - 1 sequence numbers so far.
@@ -349,6 +376,7 @@ class Client:
 
     def set_key(self, key: Key) -> None:
         """Use this line of `thole key new` from now on."""
+        key = hidden(key)
         self._connection.set_key(key)
 
     def set_first(self, sequence: int) -> None:
@@ -362,10 +390,11 @@ class Client:
         It first waits until early records are durable, and raises Unconfirmed if they fail during
         that wait. A second call then continues."""
         connection = self._connection
-        failed_before = connection.early.counts.failed
-        self._await_confirmations(NO_LIMIT)
+        failed_before = connection.count_failed_early()
+        if connection.is_early:
+            self._waiting.flush(NO_LIMIT)
         with connection.exclusive():
-            connection.early.check_wait(failed_before)
+            connection.check_early(failed_before)
             is_in_use = (self._reopener not in (None, threading.current_thread()) or
                          (len(connection.threads) > 1 and self.pending > 0))
             if not is_in_use or connection.uses_lock or self.session.stopped != "none":
@@ -387,8 +416,8 @@ class Client:
         the details.
 
         Raises Error with errno.EAGAIN if a holder is alive after `wait` seconds, and with
-        errno.ETIMEDOUT after `timeout` seconds, whatever the cause. After any exception the client
-        no longer contends."""
+        errno.ETIMEDOUT after `timeout` seconds. That is an Unavailable if the client has no working
+        leader. After any exception the client no longer contends."""
         limit = Limit(timeout)
         request = Request(self._connection, _native.LOCK, seconds_or_forever("wait", wait), name,
                           duration_ns("lease", lease))
@@ -399,16 +428,15 @@ class Client:
                             "not yet unlock(): give each contender its own client")
             self._locker = threading.current_thread()
         try:
-            with contextlib.closing(request):
-                is_held = self._waiting.until(request.has_ended, limit)
-            if not is_held:
+            if error := self._waiting.complete(request, limit):
                 with contextlib.suppress(Error):  # The cluster may have granted it just now.
                     self._ask(_native.UNLOCK, GIVE_UP_S)
-                raise Error(errno.ETIMEDOUT, f"lock {name!r} was not acquired within {timeout} s")
+                raise error
         except BaseException:
             self._locker = locker
             raise
         self._connection.uses_lock = self._held_lock = True
+        self._tenure = self._connection.call(library.thole_tenure)
         return Lock(self)
 
     def lease_left(self) -> float:
@@ -430,9 +458,10 @@ class Client:
              timeout: Optional[float] = None, previous: int = 0, stale: bool = False,
              accept_trimmed: bool = False, linearizable: Optional[bool] = None) -> Records:
         """Returns an iterator of committed records, in order, each once. It starts at `start`, or
-        `last` records before that, and ends after `count` records or at the committed end. With
-        `follow` it waits there for further records. `timeout` limits each wait. The read begins
-        with the first next() or bounds() of the iterator.
+        `last` records before that; `last` alone counts from the end. It ends after `count` records
+        or at the committed end. With `follow` it waits there for further records. The read begins
+        with the first next() or bounds() of the iterator. `timeout` limits each wait. Its error is
+        an Unavailable if the client has no working leader.
 
         The read has every record that was acknowledged before it began; `linearizable` only names
         that default. With `stale` it has what one node has, and needs no leader.
@@ -506,6 +535,10 @@ class Client:
         the trim stops at that position instead, and with `force` it passes it."""
         verb = trim_verb(force, up_to_readers)
         return self._ask(verb, timeout, value=number_of("before", before)).value
+
+    def health(self) -> Health:
+        """The client's own view of the cluster. It neither waits nor sends."""
+        return self._connection.health()
 
     def status(self, timeout: float = 1.0) -> Status:
         """The status of every member. Waits at most `timeout` seconds for their answers."""

@@ -3,36 +3,35 @@
 An exception of a signal handler can occur between any two bytecodes of this package, also after a C
 function has returned and before its result is stored. So libthole keeps records and outcomes until
 a later call confirms them, and every step can be repeated. No Python code runs in a C callback, and
-in a destructor only after a failure, because Python would ignore exceptions there.
+in a destructor only for a dropped client, because Python would ignore exceptions there.
 
 Only one thread at a time may call libthole, so each call holds a mutex. Only poll() sends and
 receives. _waiting.py and _driver.py decide when to call it.
 """
 from __future__ import annotations
 
-import atexit
+import contextlib
 import ctypes
 import errno
 import functools
-import itertools
 import os
-import re
-import sys
 import threading
+import time
 import warnings
 import weakref
-from typing import Any, Dict, List, Optional, Set, Tuple, Union
+from typing import Any, Callable, Dict, List, Optional, Sequence, Set, Tuple, Type, Union
 
 from . import _native
 from ._arguments import Limit, number_of, text_of
-from ._early import Confirmations
-from ._native import Part, as_size, as_tag, bare_append, blocking, library
-from ._outcomes import Cause, Outcome, Tallies
+from ._native import Part, as_size, as_tag, bare_append, bare_set_caller, blocking, library
+from ._outcomes import (Caller, Cause, Outcome, Verdict, fail_program, find_verdict,
+                        with_python_names)
 from ._settings import Key, Settings
-from ._values import (ANY_OFFSET, FORGOTTEN, NO_OFFSET, OUTCOMES, REASONS, UNCOMPARED, Error,
-                      InvalidValue, Session, Unknown, Unnoticed, closed_error)
+from ._values import (ANY_OFFSET, FORGOTTEN, NO_OFFSET, OUTCOMES, REASONS, Error, Health,
+                      InvalidValue, Session, Unnoticed, closed_error)
 
 COMPLETIONS_AT_ONCE = 256
+SNAPSHOT_INTERVAL_S = 0.1  # A snapshot of the health for each wait would slow append().
 
 Payload = Union[bytes, List[bytes]]  # A record or a batch.
 
@@ -47,66 +46,50 @@ def _count_fork() -> None:
 os.register_at_fork(after_in_child=_count_fork)
 
 
-def _with_python_names(text: str) -> str:
-    """Give the remedies in a message of libthole the names of this package."""
-    text = re.sub(r"\brange\.(stale|accept_trimmed|linearizable)\b", r"\1=True", text)
-    text = text.replace("range.node", "`node`").replace("THOLE_REPEATS_ACCEPT", 'repeats="accept"')
-    return re.sub(r"\bthole_(?=\w+\(\))", "", text)
+opened: weakref.WeakSet[Connection] = weakref.WeakSet()
 
 
-# The clients whose trimmed repeats have succeeded, and which neither a match nor an error has
-# followed yet. The set keeps a dropped one open.
-_unproven: Set[Connection] = set()
-
-
-@atexit.register
-def _fail_unproven() -> None:
-    """A program that never closes such a client must not end with success. Python ignores the
-    exceptions of exit handlers, so the C library sets the exit code after Python's own cleanup."""
-    for connection in list(_unproven):
-        try:
-            connection.end_repeats()
-        except Unknown as error:
-            libc = ctypes.CDLL(None)
-            libc["__cxa_atexit"](libc["_exit"], ctypes.c_void_p(1), None)
-            print(f"thole: {error}", file=sys.stderr)
-
-
-def _after_close(appends: Dict[int, Outcome], early: Confirmations, descriptors: List[int],
-                 forks: int) -> None:
+def _close_all(descriptors: List[int]) -> None:
     while descriptors:
         os.close(descriptors.pop())
-    count = len([append for append in appends.values() if append._is_awaited])
-    if count > 0 and forks == _forks:
-        warnings.warn(f"the client was closed while {count} of its appends had no outcome, so "
-                      "they may be lost: call flush() first", Unnoticed)
-    if early.unnoticed_count > 0 and forks == _forks:
-        warnings.warn(f"the client was closed before {early.unnoticed_count} replicated records "
-                      "were known to be durable: call flush() first", Unnoticed)
+
+
+def _judge_unclosed(forks: int, caller: Caller, is_closing: bool, handle: _native.Handle) -> None:
+    handle.on_drop = None
+    verdict = find_verdict(handle, caller, is_closing) if forks == _forks else None
+    if verdict is not None and not (verdict.is_lasting() and handle.has_told):
+        fail_program(verdict.error)
 
 
 class Connection:
     def __init__(self, settings: Settings) -> None:
         self.appends: Dict[int, Outcome] = {}  # Those without an outcome, by tag.
         self.descriptors: List[int] = []  # They are closed with the client.
-        self.early = Confirmations()
         self.is_closing = False  # The last flush has begun, and would miss further records.
         self.is_early = settings.ack == "early"
-        self.lookup = _native.Lookup()
         self.settled_count = 0
-        self.tallies = Tallies()
         self.threads: Set[int] = set()
         self.uses_lock = False
-        self._may_repeat = False
-        self._tags = itertools.count(1)
+        self._callers: weakref.WeakKeyDictionary[object, Caller] = weakref.WeakKeyDictionary()
+        self._caller: Optional[Caller] = None  # libthole has this one and `_tenure`, unless 0.
+        self._tenure = 0
+        self._last_tag = 0
         self._completions = (_native.Completion * COMPLETIONS_AT_ONCE)()
+        self._early = _native.Early(ctypes.sizeof(_native.Early))  # As of the last poll.
+        self._health = _native.Health(ctypes.sizeof(_native.Health))
+        self._health_s = 0.0  # When it was taken.
+        self._is_blocked = False  # A thread waits in libthole, and holds the mutex.
+        self._lookup = _native.Lookup()
+        self._resolver: Optional[threading.Thread] = None
         self._parts: Dict[weakref.ref[Any], Tuple[Any, Part]] = {}
         self._dropped: List[weakref.ref[Any]] = []
         self._mutex = threading.RLock()  # A signal handler may call while its thread holds it.
         self._forks = _forks
         self._handle = settings.open()
-        self._handle.after_close = functools.partial(_after_close, self.appends, self.early,
-                                                     self.descriptors, _forks)
+        self._look_up_hosts()  # From now on thole_reopen() does not block.
+        self._handle.after_close = functools.partial(_close_all, self.descriptors)
+        self._handle.on_drop = functools.partial(_judge_unclosed, _forks, Caller(), True)
+        opened.add(self)
 
     # ---- Calls ----
 
@@ -143,26 +126,16 @@ class Connection:
         if result < 0:
             raise self.error(result)
 
-    def error(self, result: int) -> Error:
-        text = self.call_held(library.thole_error_text).decode(errors="replace")
-        return Error(-result, _with_python_names(text))
+    def error(self, result: int, timeout_kind: Type[Error] = Error) -> Error:
+        kind: Type[Error] = timeout_kind if result == -errno.ETIMEDOUT else Error
+        return kind(-result, with_python_names(self.call_held(library.thole_error_text)))
 
     def with_cause(self, text: str, limit: Limit) -> str:
         """Add why appends have no outcome within the limit. A mere look needs no cause."""
         if limit.seconds == 0:
             return text
         cause = self.call(library.thole_explain_wait, round(limit.seconds * 1e9))
-        return f"{text}; the cause: {cause.decode(errors='replace')}"
-
-    def with_read_cause(self, text: str, limit: Limit, reader: Part) -> str:
-        """The same for a reader. A tail needs no cause, because its log may be quiet."""
-        with self.exclusive():
-            if limit.seconds == 0 or not (self._handle and reader):
-                return text
-            cause = library.thole_reader_explain_wait(reader, round(limit.seconds * 1e9))
-        if cause is None:
-            return text
-        return f"{text}; the cause: {_with_python_names(cause.decode(errors='replace'))}"
+        return f"{text}; the cause: {with_python_names(cause)}"
 
     def is_closed(self) -> bool:
         return not self._handle
@@ -170,43 +143,145 @@ class Connection:
     def is_usable(self) -> bool:
         return bool(self._handle) and self._forks == _forks
 
+    def is_inherited(self) -> bool:
+        return self._forks != _forks
+
     def close(self) -> None:
+        """It asks for no verdict."""
         if self._forks != _forks:
             self._mutex = threading.RLock()  # Its holder may be a thread of the parent.
         with self._mutex:
-            _unproven.discard(self)
             if self._handle:
                 self._handle.close()
 
     def poll(self, wait_ms: int) -> int:
         """Send, receive and store outcomes, within exclusive(). Returns like thole_poll(), but
-        the end of an early outcome is an event too."""
+        the end of an early outcome is an event too, because it makes room."""
         if self._dropped:
             self._close_dropped()
-        result: int = self.call_held((blocking if wait_ms else library).thole_poll, wait_ms)
+        if self._resolver is not None or wait_ms == 0:
+            self._look_up_hosts()
+        if wait_ms and time.monotonic() > self._health_s + SNAPSHOT_INTERVAL_S:
+            self.health()
+        try:
+            self._is_blocked = wait_ms > 0
+            result: int = self.call_held((blocking if wait_ms else library).thole_poll, wait_ms)
+        finally:
+            self._is_blocked = False
         if result > 0:
             self.settle()
-        if self.is_early and self.has_ended_early(self.early.ended_count + 1):
-            return result or 1
+        if self.is_early:
+            early = self._early
+            ended_count = early.confirmed + early.failed
+            self.call_held(library.thole_get_early, early)
+            return result or int(early.confirmed + early.failed > ended_count)
         return result
 
-    # ---- Early outcomes, within exclusive() ----
+    def _look_up_hosts(self) -> None:
+        """Only a poll that waits does this by itself. A name server may be slow, so a thread asks
+        it, and a later poll takes the answer."""
+        if self._resolver is None:
+            if self.call_held(library.thole_lookup_begin, self._lookup):
+                self._resolver = threading.Thread(target=blocking.thole_lookup_run, daemon=True,
+                                                  args=(self._lookup,), name="thole-lookup")
+                with contextlib.suppress(RuntimeError):  # Without a thread the next lookup follows.
+                    self._resolver.start()
+        elif not self._resolver.is_alive():
+            self.call_held(library.thole_lookup_end, self._lookup)
+            self._resolver, self._lookup = None, _native.Lookup()
 
-    def count_early(self) -> int:
-        """The number of early outcomes so far."""
-        self.call_held(library.thole_get_early, self.early.counts)
-        if self.early.counts.failed > 0:
-            self.early.failed_offset = self.call_held(library.thole_unconfirmed_offset)
-        return int(self.early.counts.replicated)
+    # ---- Verdicts ----
 
-    def has_ended_early(self, count: int) -> bool:
-        """Whether this many are confirmed or have failed."""
-        self.count_early()
-        return self.early.ended_count >= count
+    def caller_of(self, owner: object) -> Caller:
+        """`owner` is a thread or a task."""
+        caller = self._callers.get(owner)
+        if caller is None:
+            with self.exclusive():
+                caller = self._callers.setdefault(owner, Caller())
+        return caller
 
-    def report_early(self, caller: object) -> None:
-        if self.is_early:
-            self.early.report(caller, self.session().stopped != "none")
+    def notice(self, append: Outcome) -> None:
+        """The program gets the failure of this append, or has given up its outcome."""
+        failure = append._failure
+        try:
+            if failure and failure.reason in ("moved", "unconfirmed", "differs"):
+                self._handle.has_told = True
+            if self._forks == _forks:
+                with self.exclusive():
+                    if self._handle:
+                        library.thole_notice(self._handle, append._tag)
+        except BaseException:  # The program gets this exception instead.
+            if failure and append._caller:
+                append._caller.verdict = Verdict(failure.error())
+            raise
+
+    def _judge(self, callers: Sequence[Caller], is_closing: bool = False) -> None:
+        """Move their verdicts to the callers. The first one also answers for the others."""
+        for caller in callers:
+            verdict = find_verdict(self._handle, caller, is_closing)
+            if verdict is not None:
+                caller.verdict = verdict
+                callers[0].verdict = callers[0].verdict or verdict
+                self.call_held(library.thole_release_losses, caller.number, verdict.mark)
+
+    def report(self, callers: Sequence[Caller], check: bool) -> int:
+        """The end of a flush or a close. No function may run between this one and the program: an
+        exception of a signal handler would replace the verdict there."""
+        with self.exclusive():
+            self._judge(callers)
+        verdict = callers[0].verdict
+        if verdict is None:
+            return 0
+        is_lasting = verdict.is_lasting()
+        self._handle.has_told |= is_lasting
+        callers[0].verdict = None
+        if check or is_lasting:
+            raise verdict.error
+        return verdict.loss_count
+
+    def report_lock(self, caller: Caller, failure: Optional[Error]) -> None:
+        """The end of a lock's block, whose release has waited for all outcomes."""
+        try:
+            self.report([caller], True)
+        except Error as loss:
+            if failure is None:
+                raise
+            raise failure from loss
+        if failure is not None:
+            raise failure
+
+    def close_for(self, callers: Sequence[Caller], cause: Optional[BaseException]) -> None:
+        """Every caller keeps its verdict for its own close(). `cause` is the exception that is
+        under way. No verdict may replace it."""
+        with self.exclusive():
+            self._judge(callers, True)
+            for other in set(self._callers.values()).difference(callers):
+                self._judge([other], True)
+            self.close()
+        verdict = callers[0].verdict
+        if verdict is None or cause is None or (verdict.is_lasting() and self._handle.has_told):
+            return
+        if isinstance(cause, SystemExit) and not cause.code:
+            fail_program(verdict.error)
+        elif verdict.kind != _native.LOSS_REPEATS:  # The next run repeats those again.
+            with contextlib.suppress(Unnoticed):  # A filter can make it an exception.
+                warnings.warn(f"the client was closed during an exception, and records may be lost "
+                              f"({verdict.error})", Unnoticed)
+
+    def judge_at_exit(self, is_closing: bool) -> None:
+        with self.exclusive():
+            _judge_unclosed(_forks, self.caller_of(threading.main_thread()), is_closing,
+                            self._handle)
+
+    def count_failed_early(self) -> int:
+        return int(self._early.failed)
+
+    def check_early(self, failed_before: int) -> None:
+        """reopen() must not pass records that the client has given up while that call waited."""
+        if self.count_failed_early() > failed_before:
+            verdict = find_verdict(self._handle, Caller(), False)
+            if verdict is not None:
+                raise verdict.error
 
     # ---- Readers and requests, within exclusive() ----
 
@@ -231,42 +306,54 @@ class Connection:
 
     # ---- Appends ----
 
-    def offer(self, append: Outcome, data: Payload, expect: Optional[int]) -> int:
-        """Queue a record or a batch. Returns its tag, or 0 if too many appends have no outcome."""
-        tag = next(self._tags)
-        is_known = self._forks == _forks and threading.get_ident() in self.threads
-        with self._mutex if is_known else self.exclusive():  # This saves a call for each record.
+    def offer(self, append: Outcome, tenure: int, data: Payload, expect: Optional[int]) -> bool:
+        """Queue a record or a batch. Returns False if too many appends have no outcome."""
+        with self._mutex if self._forks == _forks else self.exclusive():  # It saves a call.
             if self.is_closing:
                 raise closed_error()
+            tag = append._tag = self._last_tag = self._last_tag + 1
             try:
                 self.appends[tag] = append  # Before the call: a signal handler may poll after it.
-                # As in call_held(), no call may follow the check of the handle.
-                c_size, c_tag = as_size(len(data)), as_tag(tag)
-                if isinstance(data, bytes) and expect is None and self._handle:
-                    result = bare_append(self._handle, data, c_size, c_tag)
+                caller = append._caller
+                if caller is not self._caller or tenure != self._tenure:
+                    c_caller, c_tenure = as_tag(caller.number if caller else 0), as_tag(tenure)
+                    if self._handle:
+                        self._caller, self._tenure = caller, tenure
+                        bare_set_caller(self._handle, c_caller, c_tenure)
+                other = None
+                if expect is None and isinstance(data, bytes):
+                    c_size, c_tag = as_size(len(data)), as_tag(tag)
                 else:
-                    result = self._append_any(data, expect, tag)
+                    other = self._prepare(data, expect, tag)
+                # As in call_held(), no call may follow these checks.
+                if not self._handle:
+                    raise closed_error()
+                if tag != self._last_tag:  # A signal handler has appended, and tags must rise.
+                    del self.appends[tag]
+                    return self.offer(append, tenure, data, expect)
+                result = other() if other else bare_append(self._handle, data, c_size, c_tag)
                 if result == 0:
-                    return tag
+                    return True
                 if result != -errno.EAGAIN:
                     self.check(result)
                 del self.appends[tag]
-                return 0
+                return False
             except BaseException:
+                self._tenure = 0
                 self.appends.pop(tag, None)
                 raise
 
-    def _append_any(self, data: Payload, expect: Optional[int], tag: int) -> Any:
+    def _prepare(self, data: Payload, expect: Optional[int], tag: int) -> Callable[[], Any]:
         offset = ANY_OFFSET if expect is None else number_of("expect", expect)
         if isinstance(data, bytes):
-            return self.call_held(library.thole_append_at, data, len(data), offset, tag)
+            return functools.partial(library.thole_append_at, self._handle, data, len(data), offset,
+                                     tag)
         array = (_native.Data * len(data))(*(_native.Data(one, len(one)) for one in data))
-        return self.call_held(library.thole_append_batch, array, len(data), offset, tag)
+        return functools.partial(library.thole_append_batch, self._handle, array, len(data), offset,
+                                 tag)
 
     def settle(self) -> None:
         """Store the outcomes that have arrived in their appends, within exclusive()."""
-        if self._may_repeat:
-            self._note_unproven()
         end = ctypes.c_uint64()
         count = COMPLETIONS_AT_ONCE
         while count == COMPLETIONS_AT_ONCE:
@@ -283,10 +370,9 @@ class Connection:
                     append._offset = None if offset == NO_OFFSET else offset
                 elif outcome == _native.REPLICATED:
                     append._offset, append._is_early = offset, True
-                    self.early.note_outcome(append._submitter)
                 else:
-                    append._fail(Cause(OUTCOMES[outcome], REASONS[reason], detail, sequence,
-                                       self._remedy(REASONS[reason], detail)), self.tallies)
+                    append._failure = Cause(OUTCOMES[outcome], REASONS[reason], detail, sequence,
+                                            self._remedy(REASONS[reason], detail))
                 append._is_done = True
                 self.appends.pop(tag, None)
             self.call_held(library.thole_release, end)
@@ -310,48 +396,31 @@ class Connection:
         self.call(library.thole_session, found)
         return Session(found.id, found.next, found.epoch, REASONS[found.stopped])
 
+    def health(self) -> Health:
+        mutex, found = self.exclusive(), self._health  # No further thread waits in libthole.
+        if not self._is_blocked:
+            with mutex:
+                self.call_held(library.thole_get_health, found)
+                self._health_s = time.monotonic()
+        silent_s = found.silent_ns / 1e9 + time.monotonic() - self._health_s
+        return Health(found.leader or None, None if found.silent_ns == _native.NEVER else silent_s,
+                      found.queued_bytes, found.retransmissions,
+                      None if found.log_end == NO_OFFSET else found.log_end, found.is_cut_off)
+
     def set_key(self, key: Key) -> None:
         self.call_checked(library.thole_set_key, text_of("key", key))
 
     def set_first(self, sequence: int) -> None:
         """A program may wait for each outcome, and could then never reach the later repeat that
-        proves a trimmed one. So libthole presumes those, and end_repeats() checks the proof."""
-        self._may_repeat = True
+        proves a trimmed one. So libthole presumes those, and a flush checks the proof."""
         self.call(library.thole_presume_repeats)
         self.call_checked(library.thole_set_first, number_of("sequence", sequence, 2**62))
-
-    def awaits_repeats(self) -> bool:
-        """Whether pending appends can still prove trimmed repeats."""
-        return (self._may_repeat and self.call(library.thole_uncompared) > 0 and
-                self.call(library.thole_pending) > 0)
-
-    def _note_unproven(self) -> None:
-        if self.call_held(library.thole_uncompared) > 0 and self.session().stopped == "none":
-            _unproven.add(self)
-        else:
-            _unproven.discard(self)
-
-    def end_repeats(self) -> None:
-        """Raise if trimmed repeats count as committed, and no later repeat has matched."""
-        if self._may_repeat and self.is_usable():
-            with self.exclusive():
-                result = self.call_held(library.thole_end_repeats)
-                self._note_unproven()
-                if result < 0:
-                    raise Unknown("unknown", "differs", UNCOMPARED, 0,
-                                  str(self.error(result).strerror))
-
-    def end_repeats_at_exit(self, cause: Optional[BaseException]) -> None:
-        """For a block that ends with `cause`: sys.exit(0) would report success too."""
-        if isinstance(cause, SystemExit) and not cause.code:
-            self.end_repeats()
 
     def reopen(self) -> None:
         with self.exclusive():
             self.settle()
-            self.call_checked(blocking.thole_reopen)
-            self.early.note_reopen()
-            _unproven.discard(self)
+            self.call_checked(library.thole_reopen)
+            self._handle.has_told = False
 
     def holds_lock(self) -> bool:
         return self.uses_lock and bool(self.call(library.thole_lock_left_ms) >= 0)

@@ -1,17 +1,20 @@
 """A connection on an asyncio event loop.
 
-The loop makes only calls that do not wait. Its executor looks up host names: when the connection
-opens, and when no node answers.
+The loop makes only calls that do not wait. Its executor opens the connection, which looks up host
+names.
 """
 from __future__ import annotations
 
 import asyncio
+import errno
 import functools
+import math
 from typing import Any, Awaitable, Callable, Dict, Optional, TypeVar, cast
 
+from ._arguments import NO_LIMIT, Limit
 from ._async_appends import AppendQueue
 from ._connection import Connection
-from ._native import blocking, library
+from ._native import library
 from ._settings import Settings
 from ._values import Error, closed_error
 
@@ -37,30 +40,44 @@ class Driver:
         self.connection: Optional[Connection] = None
         self.is_closed = False
         self._settings = settings
-        self._uses_thread = False
+        self._is_opening = False
         self._step_is_due = False
         self._timer: Optional[asyncio.TimerHandle] = None
         self._waiters: Dict[asyncio.Future[None], Optional[Callable[[], None]]] = {}
 
-    async def until(self, check: Callable[[Connection], object],
-                    on_cancel: Optional[Callable[[], None]] = None) -> Connection:
-        """Wait until the connection is open and check() is true. If the task is cancelled, the
-        connection calls on_cancel() before it sends again."""
+    async def until(self, check: Callable[[Connection], object], limit: Limit = NO_LIMIT,
+                    on_cancel: Optional[Callable[[], None]] = None) -> bool:
+        """Wait until the connection is open and check() is true. Returns False if the time has
+        passed. If the task is cancelled, the connection calls on_cancel() before it sends again."""
         needs_step = True  # The first check may begin something.
+        is_late = False
         while True:
             if self.is_closed:
                 raise closed_error()
             if self.connection is not None and check(self.connection):
-                return self.connection
+                return True
+            if is_late and self.connection is None:
+                raise Error(errno.ETIMEDOUT, f"the client has not opened within {limit.seconds} s")
+            if is_late:
+                return False
             if needs_step:
                 needs_step = self.connection is None
                 self.step_soon()
             waiter = self.loop.create_future()
             self._waiters[waiter] = on_cancel
+            timer = (None if limit.seconds == math.inf else
+                     self.loop.call_later(limit.left_s(), self._wake))
             try:
                 await waiter
             finally:
                 del self._waiters[waiter]
+                if timer is not None:
+                    timer.cancel()
+                    is_late = limit.left_s() == 0
+
+    async def opened(self) -> Connection:
+        await self.until(lambda _: True)
+        return cast(Connection, self.connection)
 
     def step_soon(self) -> None:
         """One step sends the records of all tasks that run before it."""
@@ -68,15 +85,15 @@ class Driver:
             self._step_is_due = True
             self.loop.call_soon(self._step)
 
-    def close(self) -> None:
+    def stop(self) -> None:
+        """The caller then closes the connection, if there is one."""
         self.is_closed = True
         self._set_timer(-1)
         self._wake()
         self.appends.refuse_backlog(closed_error())
-        if self.connection is not None:
+        if self.connection is not None and self.connection.is_usable():
             self.loop.remove_reader(self.connection.call(library.thole_fd))
             self.appends.abandon(self.connection)
-            self.connection.close()
 
     def _step(self) -> None:
         was_requested, self._step_is_due = self._step_is_due, False
@@ -92,10 +109,9 @@ class Driver:
         self.appends.offer(connection)
         has_events = connection.poll(0) > 0
         if has_events:
-            self.appends.report()
+            self.appends.report(connection)
             self.appends.offer(connection)
         self._set_timer(connection.call_held(library.thole_timeout_ms))
-        self._look_up_hosts(connection)
         # Most steps of idle tails change nothing. But a lease can end outside of a poll.
         if has_events or was_requested or connection.uses_lock:
             self._wake()
@@ -115,16 +131,16 @@ class Driver:
             else:
                 waiter.set_exception(error)
 
-    # ---- Host names ----
+    # ---- Opening ----
 
     def _open(self) -> None:
-        if not self._uses_thread:
-            self._uses_thread = True
+        if not self._is_opening:
+            self._is_opening = True
             opening = self.loop.run_in_executor(None, Connection, self._settings)
             opening.add_done_callback(self._end_open)
 
     def _end_open(self, opening: asyncio.Future[Connection]) -> None:
-        self._uses_thread = False
+        self._is_opening = False
         error = opening.exception()
         if error is not None:
             self.appends.refuse_backlog(error)
@@ -136,14 +152,3 @@ class Driver:
             self.loop.add_reader(self.connection.call(library.thole_fd), self._step)
             self._wake()
             self.step_soon()
-
-    def _look_up_hosts(self, connection: Connection) -> None:
-        def end(_: object) -> None:
-            self._uses_thread = False
-            if not self.is_closed:
-                connection.call_held(library.thole_lookup_end, lookup)
-        lookup = connection.lookup
-        if not self._uses_thread and connection.call_held(library.thole_lookup_begin, lookup):
-            self._uses_thread = True
-            running = self.loop.run_in_executor(None, blocking.thole_lookup_run, lookup)
-            running.add_done_callback(end)

@@ -1,14 +1,26 @@
-"""The outcome of an append, and the warning if the program never learns of a failure."""
+"""The outcome of an append, and the verdict of a flush. libthole keeps the losses behind that."""
 from __future__ import annotations
 
+import ctypes
+import errno
 import itertools
-import warnings
-import weakref
-from typing import Dict, List, NamedTuple, Optional, Sequence, Tuple, Type
+import re
+import sys
+from typing import NamedTuple, Optional, Type
 
-from ._values import NotCommitted, Refused, TooManyNames, Unknown, Unnoticed
+from . import _native
+from ._native import library
+from ._values import OUTCOMES, REASONS, NotCommitted, Refused, TooManyNames, Unconfirmed, Unknown
 
-_numbers = itertools.count()  # The order of all failures.
+_numbers = itertools.count(1)
+
+
+def with_python_names(message: bytes) -> str:
+    """Give the remedies in a message of libthole the names of this package."""
+    text = message.decode(errors="replace")
+    text = re.sub(r"\brange\.(stale|accept_trimmed|linearizable)\b", r"\1=True", text)
+    text = text.replace("range.node", "`node`").replace("THOLE_REPEATS_ACCEPT", 'repeats="accept"')
+    return re.sub(r"\bthole_(?=\w+\(\))", "", text)
 
 
 class Cause(NamedTuple):
@@ -25,87 +37,62 @@ class Cause(NamedTuple):
         return kind(*self)
 
 
-class Tally:
-    """The failures between two flushes at which the program has not looked."""
+class Verdict(NamedTuple):
+    """Why a flush or a close fails."""
+
+    error: NotCommitted
+    loss_count: int = 1
+    kind: int = _native.LOSS_APPEND
+    mark: int = 0
+
+    def is_lasting(self) -> bool:
+        """Whether it is about appends that have succeeded. It then lasts until reopen()."""
+        return self.kind in (_native.LOSS_EARLY, _native.LOSS_REPEATS)
+
+
+class Caller:
+    """A thread, greenlet or task."""
 
     def __init__(self) -> None:
-        self.kept: Dict[int, Cause] = {}  # By number: the program may still look at these.
-        self.first_dropped: List[Tuple[int, Cause]] = []  # At most one.
-        self.count = 0
-        self.was_raised = False
+        self.number = next(_numbers)
+        # libthole has released it, but the program has not got it yet.
+        self.verdict: Optional[Verdict] = None
 
 
-class Tallies:
-    """A failure counts for the next flush, and for the next one of the thread or task that has
-    submitted the record. Otherwise the flush of one could hide the failure of another."""
-
-    def __init__(self) -> None:
-        self._shared = Tally()
-        self._own: weakref.WeakKeyDictionary[object, Tally] = weakref.WeakKeyDictionary()
-
-    def of(self, caller: object) -> List[Tally]:
-        return [self._shared] + ([] if caller is None else [self._own.setdefault(caller, Tally())])
-
-    def report(self, caller: object, check: bool) -> int:
-        """The result of flush()."""
-        tallies, self._shared = self.of(caller), Tally()
-        if caller is not None:
-            self._own.pop(caller, None)
-        failures = [failure for tally in tallies
-                    for failure in [*tally.kept.copy().items(), *tally.first_dropped]]
-        if check and failures:
-            for tally in tallies:
-                tally.was_raised = True
-            raise min(failures)[1].error()
-        return max(tally.count for tally in tallies)
+def find_verdict(handle: _native.Handle, caller: Caller, is_closing: bool) -> Optional[Verdict]:
+    """It changes no loss."""
+    loss = _native.Loss(ctypes.sizeof(_native.Loss), caller.number)
+    if not handle or library.thole_get_losses(handle, loss, is_closing) != -errno.EIO:
+        return None
+    text = with_python_names(library.thole_error_text(handle) if handle else b"")
+    if loss.kind == _native.LOSS_APPEND and loss.count > 1:
+        rest = ", some of which may be in the log" if loss.has_unknown else ""
+        text += f" (the first of {loss.count} failed appends{rest})"
+    cause = Cause(OUTCOMES[loss.outcome], REASONS[loss.reason], loss.detail, loss.sequence, text)
+    return Verdict(Unconfirmed(*cause) if loss.kind == _native.LOSS_EARLY else cause.error(),
+                   loss.count, loss.kind, loss.mark)
 
 
-class Failure:
-    """Only a failed append has this object, so a committed one runs no destructor."""
-
-    _tallies: Sequence[Tally] = ()  # Empty: the program has looked.
-
-    def __init__(self, cause: Cause, tallies: Sequence[Tally]) -> None:
-        self.cause = cause
-        self._number = next(_numbers)
-        self._tallies = tallies
-        for tally in tallies:
-            tally.kept[self._number] = cause
-            tally.count += 1
-
-    def look(self) -> Cause:
-        tallies, self._tallies = self._tallies, ()
-        for tally in tallies:
-            tally.kept.pop(self._number, None)
-            tally.count -= 1
-        return self.cause
-
-    def __del__(self) -> None:
-        for tally in self._tallies:
-            tally.first_dropped = [min([(self._number, self.cause), *tally.first_dropped])]
-            tally.kept.pop(self._number, None)
-        if self._tallies and not any(tally.was_raised for tally in self._tallies):
-            warnings.warn(f"an append has failed ({self.cause.error()}), and the program never "
-                          "looked at its result", Unnoticed)
+def fail_program(error: NotCommitted) -> None:
+    """For a loss that no call can raise. Python ignores the exceptions of exit handlers and
+    destructors, so the C library sets the exit code after Python's own cleanup."""
+    libc = ctypes.CDLL(None)
+    libc["__cxa_atexit"](libc["_exit"], ctypes.c_void_p(1), None)
+    print(f"thole.{type(error).__name__}: {error}. The program will exit with 1, because no "
+          "flush() or close() has reported that", file=sys.stderr)
 
 
 class Outcome:
     """Where a connection stores the outcome of an append, or of the first record of a batch."""
 
     sequence: int = 0  # The record's number in its session; 0: it has none, or no outcome yet.
+    _tag = 0
     _offset: Optional[int] = None
-    _failure: Optional[Failure] = None
-    _submitter: object = None  # A thread or a task.
+    _failure: Optional[Cause] = None
+    _caller: Optional[Caller] = None  # None: its failure is never a loss.
     _is_done = False
     _is_early = False
-    _is_awaited = True  # False: the program knows that it will get no outcome.
 
     def done(self) -> bool:
         """Whether the append has its outcome. It does not wait."""
         return self._is_done
-
-    def _fail(self, cause: Cause, tallies: Tallies) -> None:
-        if self._failure is None:
-            self._failure = Failure(cause, tallies.of(self._submitter))
-        if not self._is_awaited:
-            self._failure.look()

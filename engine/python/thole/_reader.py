@@ -14,9 +14,10 @@ from . import _native
 from ._arguments import UINT64_MAX, Limit, flag_of, number_of
 from ._connection import Connection
 from ._native import NO_POLL, library
+from ._outcomes import with_python_names
 from ._times import Time, nanoseconds
 from ._values import (END, NODE_ID_MAX, START, Bounds, Error, InvalidType, InvalidValue, Record,
-                      Unnoticed)
+                      Unavailable, Unnoticed)
 
 # What a read fetches at once, until it meets a larger batch.
 RECORDS_HELD_MAX = 1024
@@ -39,9 +40,10 @@ def range_of(start: int, count: int, last: int, *, follow: bool, node: int, sinc
     until_ns = 0 if until is None else nanoseconds(until)
     if since_ns > until_ns > 0:
         raise InvalidValue(errno.EINVAL, "`since` is later than `until`")
-    return _native.Range(
+    last = number_of("last", last, UINT64_MAX)
+    return _native.Range(  # For libthole `last` before the offset 0 counts from the end.
         ctypes.sizeof(_native.Range), start if start in (START, END) else number_of("start", start),
-        number_of("last", last, UINT64_MAX), number_of("count", count, UINT64_MAX), since_ns,
+        0 if start == 0 else last, number_of("count", count, UINT64_MAX), since_ns,
         until_ns, number_of("node", node, NODE_ID_MAX), flag_of("follow", follow),
         flag_of("linearizable", linearizable), large=True, stale=flag_of("stale", stale),
         accept_trimmed=flag_of("accept_trimmed", accept_trimmed))
@@ -188,7 +190,7 @@ class Reader:
 
     def _note(self, connection: Connection, result: int) -> None:
         if result < 0 and result != -errno.EINPROGRESS:
-            self.error = connection.error(result)
+            self.error = connection.error(result, Unavailable)
             if -result not in _PASSING_ERRORS:
                 self.close(connection)
 
@@ -207,7 +209,15 @@ class Reader:
 
     def timeout_error(self, connection: Connection, limit: Limit) -> Error:
         text = f"nothing was read within {limit.seconds:g} s; the read continues with the next call"
-        return Error(errno.ETIMEDOUT, connection.with_read_cause(text, limit, self._part))
+        with connection.exclusive():
+            is_cut_off = connection.health().is_cut_off
+            cause = None  # A mere look needs none, and a tail of a quiet log has none.
+            if (is_cut_off or limit.seconds > 0) and not connection.is_closed() and self._part:
+                cause = library.thole_reader_explain_wait(self._part, round(limit.seconds * 1e9))
+        if cause is None:
+            return Error(errno.ETIMEDOUT, text)
+        return (Unavailable if is_cut_off else Error)(
+            errno.ETIMEDOUT, f"{text}; the cause: {with_python_names(cause)}")
 
     def bounds(self) -> Bounds:
         if not self._has_bounds:

@@ -10,10 +10,10 @@ from . import _native
 from ._arguments import Limit, flag_of, name_of
 from ._connection import Connection
 from ._native import library
-from ._values import ROLES, InvalidValue, Node, Status, Unnoticed
+from ._values import ROLES, Error, InvalidValue, Node, Status, Unavailable, Unnoticed
 
 SESSION_WAIT_S = 30
-# After an exception a lock() block waits this long for the release. Then its lease frees the lock.
+# During an exception a close waits this long for outcomes, and a lock's block for the release.
 GIVE_UP_S = 0.5
 
 
@@ -50,12 +50,24 @@ class Request:
                                       _native.NO_POLL)
         self.has_found = result != -errno.ENOENT
         if self.has_found and result != -errno.EINPROGRESS:
-            connection.check(result)
+            if result < 0:
+                raise connection.error(result,
+                                       Unavailable if self._query.verb == _native.LOCK else Error)
             if self._query.verb == _native.GET_STATUS:
                 found = self._answer.status
                 self._addresses = {node.id: self._address_of(node.id)
                                    for node in found.nodes[:found.node_count]}
         return result != -errno.EINPROGRESS
+
+    def timeout_error(self, limit: Limit) -> Error:
+        """For a flush or a lock. Call it before close(), which ends the wait for a leader."""
+        if self._query.verb == _native.FLUSH:
+            return Error(errno.ETIMEDOUT, self._connection.with_cause(
+                f"some records are not known to be stored after {limit.seconds:g} s", limit))
+        text = f"lock {self._query.name.decode()!r} was not acquired within {limit.seconds:g} s"
+        if self._connection.health().is_cut_off:
+            return Unavailable(errno.ETIMEDOUT, self._connection.with_cause(text, limit))
+        return Error(errno.ETIMEDOUT, text)
 
     def _address_of(self, node_id: int) -> str:
         text = ctypes.create_string_buffer(_native.NODE_ADDRESS_BYTES)

@@ -4,7 +4,7 @@ from __future__ import annotations
 import ctypes
 import errno
 import os
-from typing import NamedTuple, Optional, Union
+from typing import Any, NamedTuple, Optional, Union
 
 from . import _native
 from ._arguments import UINT64_MAX, duration_ns, name_of, number_of, text_of
@@ -18,6 +18,19 @@ REPEATS = ("check_recovered", "check", "accept")
 
 class GroupOfKey(int):
     """A result of group_of_key(). A client that gets it checks the number of groups in its file."""
+
+
+class _Hidden(bytes):
+    def __repr__(self) -> str:
+        return "<key>"
+
+    __str__ = __repr__
+
+
+def hidden(key: Any) -> Any:
+    """Overwrite the argument with the result at once, because a traceback can show variables."""
+    key = key.encode(errors="replace") if isinstance(key, str) else key
+    return _Hidden(key) if isinstance(key, (bytes, bytearray)) else key
 
 
 class Settings(NamedTuple):

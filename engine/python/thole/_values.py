@@ -15,7 +15,7 @@ NODE_ID_MAX = 63
 OUTCOMES = ("committed", "refused", "unknown", "replicated")  # The values of Append.outcome.
 # Why an append has failed, as in `enum thole_reason` of the C interface.
 REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap", "unsupported",
-           "denied", "moved", "unconfirmed", "differs")
+           "denied", "moved", "unconfirmed", "differs", "withdrawn")
 ROLES = ("follower", "candidate", "leader", "learner")  # The values of Node.role.
 GROUPS_MAX = 64  # The most Raft groups that a cluster can have.
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
@@ -105,8 +105,24 @@ class Status(NamedTuple):
     nodes: List[Node]
 
 
+class Health(NamedTuple):
+    """The result of Client.health(): what the client has learnt in its calls so far."""
+
+    leader: Optional[int]  # None: the client knows none.
+    silent_s: Optional[float]  # The age of the last answer, if any. An idle client asks nothing.
+    queued_bytes: int  # Of the records without a final outcome, with their headers.
+    retransmissions: int  # Since the client was opened.
+    log_end: Optional[int]  # The newest committed end that a read of this client has heard of.
+    is_cut_off: bool  # A call has waited for a working leader for about a second or more.
+
+
 class Error(OSError):
     """A call failed. It has an errno and a text that says what to do."""
+
+
+class Unavailable(Error):
+    """A read or a lock() has timed out, and the client has no working leader. On a quiet log, or
+    behind a live holder, the timeout is a plain Error. Both have errno.ETIMEDOUT."""
 
 
 class InvalidValue(Error, ValueError):

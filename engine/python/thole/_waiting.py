@@ -6,12 +6,15 @@ until it wakes them, so their records share requests.
 """
 from __future__ import annotations
 
+import atexit
 import collections
+import contextlib
 import ctypes
 import errno
 import math
 import os
 import select
+import sys
 import threading
 import time
 import types
@@ -19,8 +22,9 @@ from typing import Callable, Deque, Dict, Optional
 
 from . import _native
 from ._arguments import Limit
-from ._connection import Connection
-from ._native import blocking, library
+from ._connection import Connection, opened
+from ._native import library
+from ._requests import GIVE_UP_S, Request
 from ._values import Error
 
 # The longest sleep. A signal that arrives just before a C function waits does not interrupt it, and
@@ -46,9 +50,26 @@ def yield_to_greenlets() -> None:
         time.sleep(0)
 
 
+@atexit.register
+def _flush_at_exit() -> None:
+    """A program that never closes a client must not end with success after it has lost records.
+    The client stays open, because a later exit handler may use it."""
+    limit = Limit(GIVE_UP_S if hasattr(sys, "last_value") else None)  # After a traceback.
+    for connection in filter(Connection.is_usable, list(opened)):
+        is_flushed = False
+        try:
+            with contextlib.suppress(Error):  # The verdict counts what is still pending.
+                is_flushed = not Waiting(connection, False).flush(limit, _native.SKIP_CANCELLED)
+        except KeyboardInterrupt:
+            limit = Limit(0)
+        finally:  # A daemon thread may have appended since the flush began.
+            connection.judge_at_exit(is_closing=not is_flushed)
+
+
 class Waiting:
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: Connection, may_block: bool = True) -> None:
         self.connection = connection
+        self.may_block = may_block  # In libthole, where a name server can delay a wait.
         self.signal_count = 0  # Waits in libthole that a signal has ended.
         self._sleepers: Dict[threading.Lock, Optional[Check]] = {}
         # Sleepers with a result. Each wakes the next, because all at once would fight for the GIL.
@@ -74,7 +95,7 @@ class Waiting:
                     if wait_s == 0:
                         return False
                     wait_s = min(limit.left_s(), WAIT_MS / 1000)
-                    if wait_s == 0 or (len(connection.threads) == 1 and
+                    if wait_s == 0 or (len(connection.threads) == 1 and self.may_block and
                                        isinstance(select.select, types.BuiltinFunctionType)):
                         self.poll(math.ceil(wait_s * 1000))
                         continue
@@ -102,6 +123,17 @@ class Waiting:
         finally:
             if self._sleepers and not self._due:
                 self._hand_over()
+
+    def complete(self, request: Request, limit: Limit) -> Optional[Error]:
+        """Returns the error for the time limit, if that has passed."""
+        with contextlib.closing(request):
+            return None if self.until(request.has_ended, limit) else request.timeout_error(limit)
+
+    def flush(self, limit: Limit, option: int = 0) -> Optional[Error]:
+        """It only waits."""
+        with self.connection.exclusive():
+            self.connection.settle()  # An exception may have left outcomes in libthole.
+        return self.complete(Request(self.connection, _native.FLUSH, None, value=option), limit)
 
     def poll(self, wait_ms: int) -> int:
         """Poll once, within exclusive(), and wake the threads that this may concern."""
@@ -191,16 +223,10 @@ class Waiting:
         connection = self.connection
         try:
             with connection.exclusive():
-                looks_up = connection.call_held(library.thole_lookup_begin, connection.lookup)
                 due_ms = connection.call_held(library.thole_timeout_ms)
                 sources = select.poll()
                 sources.register(connection.call_held(library.thole_fd), select.POLLIN)
                 sources.register(self._bell, select.POLLIN)
-            if looks_up:
-                lookup = _native.Lookup.from_buffer_copy(connection.lookup)
-                blocking.thole_lookup_run(lookup)
-                connection.call(library.thole_lookup_end, lookup)
-            else:
-                sources.poll(wait_s * 1000 if due_ms < 0 else min(due_ms, wait_s * 1000))
+            sources.poll(wait_s * 1000 if due_ms < 0 else min(due_ms, wait_s * 1000))
         finally:
             self.watched_until_s = 0

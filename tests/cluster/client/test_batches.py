@@ -89,7 +89,7 @@ class Batches(Records):
                            log.submit(b"e", expect=99)]
                 for _ in range(7):  # Two runs each.
                     appends += [log.submit(b"plain"), log.submit(b"late", expect=0)]
-                log.flush()
+                log.flush(check=False)
                 self.assertLessEqual({one.detail for one in appends if one.outcome == "unknown"},
                                      {thole.FORGOTTEN})
                 return [(append.outcome, append.reason) for append in appends]

@@ -3,6 +3,7 @@ import asyncio
 import concurrent.futures
 import errno
 import re
+from unittest import mock
 
 import harness
 from harness.early import Holding
@@ -146,13 +147,12 @@ class Python(Three):
     def test_close_refuses_the_appends_that_it_would_not_wait_for(self):
         log = self.early_client()
         other = self.enterContext(concurrent.futures.ThreadPoolExecutor(1))
-        flush = log.flush
+        flush = log._waiting.flush
 
-        def flush_and_append():
-            flush()
+        def flush_and_append(*arguments):
+            flush(*arguments)
             self.assertRaisesRegex(thole.Error, "closed", other.submit(log.append, b"late").result)
-        log.flush = flush_and_append
-        with log:
+        with mock.patch.object(log._waiting, "flush", flush_and_append), log:
             log.append(b"early")
         self.assertEqual(self.made.read("--linearizable"), [b"first", b"early"])
 
@@ -165,7 +165,7 @@ class Python(Three):
                 await log.connect()
             *results, late = await asyncio.gather(log.append(b"early"), log.close(),
                                                   log.append(b"late"), return_exceptions=True)
-            self.assertEqual(results, [offset, None])
+            self.assertEqual(results, [offset, 0])
             self.assertIn("the client is closed", str(late))
 
     @on_a_loop

@@ -417,7 +417,7 @@ class FromPython(Light):
     def test_a_client_that_is_closed_says_so(self):
         log = self.client(self.cluster())
         append = log.submit(b"x")
-        log.close()
+        self.assertEqual(log.close(0, check=False), 1)
         for use in [append.result, log.poll, log.flush, log.connect, log.status, log.fileno,
                     lambda: log.submit(b"y"), lambda: next(log.read()), lambda: log.session]:
             with self.assertRaisesRegex(ValueError, "closed"):

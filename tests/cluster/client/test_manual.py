@@ -56,7 +56,7 @@ class Manual(Light):
         pages.append(pathlib.Path(harness.REPOSITORY, "README.md"))
         examples = blocks(language, "".join(page.read_text() for page in pages))
         self.assertGreaterEqual(len(examples), 3)
-        for example in examples:
+        for example in (text for text in examples if "unittest" not in text):
             command = command_of(example)
             for more in [{}, {"REFUSE": "1"}] if re.search("append|submit", example) else [{}]:
                 with self.subTest(example=example, **more):
@@ -69,6 +69,16 @@ class Manual(Light):
     def test_python(self):
         self.check("python",
                    lambda text: [sys.executable, "-c", PYTHON % textwrap.indent(text, "    ")])
+
+    def test_the_unit_test_of_the_python_page_passes(self):
+        page = pathlib.Path(harness.REPOSITORY, "docs", "coding", "python.md").read_text()
+        example, = (text for text in blocks("python", page) if "unittest" in text)
+        pathlib.Path(self.path("test_orders.py")).write_text(example)
+        path = f"{os.path.dirname(os.path.abspath(harness.THOLE))}:{os.environ['PATH']}"
+        done = subprocess.run([sys.executable, "-m", "unittest"], cwd=self.folder, text=True,
+                              env={**os.environ, "PYTHONPATH": PYTHON_PATH, "PATH": path},
+                              capture_output=True, timeout=harness.PATIENCE_S)
+        self.assert_exit(done, 0, "Ran 1 test")
 
     def test_c(self):
         folder = os.path.dirname(os.path.abspath(harness.THOLE))  # For `thole sandbox`.

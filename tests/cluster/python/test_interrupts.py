@@ -57,10 +57,12 @@ class Bytecodes:
 
 
 class Interrupts(Light):
+    latest_s = LATEST_S
+
     def setUp(self):
         self.random = harness.rng(self)
         self.raised = 0
-        self.made = self.cluster(1, durability="memory", size="32MiB")  # Thousands of commits.
+        self.made = self.cluster(1, durability="memory", size="64MiB")  # Thousands of commits.
         self.made.start()
         self.made.wait_healthy()
         ignored = []
@@ -86,7 +88,7 @@ class Interrupts(Light):
         before = self.raised
         while True:
             try:
-                signal.setitimer(signal.ITIMER_REAL, self.random.uniform(1e-6, LATEST_S))
+                signal.setitimer(signal.ITIMER_REAL, self.random.uniform(1e-6, self.latest_s))
                 work()
                 signal.setitimer(signal.ITIMER_REAL, 0)
                 break
@@ -286,6 +288,37 @@ class Appends(Interrupts):
                 self.assertEqual(log.pending, 0)
             return work
         self.at_each_bytecode(prepare)
+
+    def test_no_signal_makes_a_flush_pass_a_loss(self):
+        def flush():
+            try:
+                log.flush()
+            except thole.Refused:
+                reported[0] += 1  # No signal comes before this line, because it calls nothing.
+        log, reported, caught = self.client(), [0], 0
+        self.latest_s = 0.0003
+        while caught < 300:
+            before = reported[0]
+            log.submit(b"x", expect=7)
+            caught += self.with_signals(flush)
+            self.assertEqual(reported[0], before + 1)
+
+    def test_a_signal_handler_may_append_at_each_call_of_an_append(self):
+        def profile(frame, event, _):
+            if event in ("c_return", "return") and frame.f_code.co_name == "offer" and left[0] > 0:
+                left[0] -= 1
+                appends.append(log.submit(b"handler"))
+        log, appends = self.client(), []
+        for count in range(1, 8):
+            left = [count]
+            sys.setprofile(profile)
+            try:
+                appends.append(log.submit(b"main"))
+            finally:
+                sys.setprofile(None)
+        self.assertGreater(len(appends), 20)
+        appends.sort(key=lambda append: append._tag)  # libthole finds an append by rising tags.
+        self.assertEqual([append.result() for append in appends], list(range(len(appends))))
 
     def submit_up_to(self, log, end):
         """The session says what the log has, or will have: the rest is appended."""

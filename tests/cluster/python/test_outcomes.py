@@ -5,7 +5,6 @@ import contextlib
 import datetime
 import errno
 import gc
-import itertools
 import os
 import subprocess
 import sys
@@ -57,54 +56,51 @@ class Outcomes(OneNode):
         with thole.Client(self.made.path) as log:
             offsets = []
             for bits in (31, 32, 63):
-                log._connection._tags = itertools.count(2**bits - 1)
+                log._connection._last_tag = 2**bits - 2
                 appends = [log.submit(b"x") for _ in range(2)]
                 offsets += [append.result(harness.PATIENCE_S) for append in appends]
         self.assertEqual(offsets, list(range(offsets[0], offsets[0] + 6)))
 
-    def test_a_block_flushes_unless_an_exception_ends_it(self):
-        with self.warns(0), thole.Client(self.made.path) as log:
-            log.submit(b"kept")
-        with self.warns(1), self.assertRaises(KeyError), thole.Client(self.made.path) as log:
-            log.fileno()  # The record stays in the queue.
-            log.submit(b"lost")
+    def test_a_block_that_an_exception_ends_warns_of_its_losses(self):
+        with self.warns(0), self.assertRaises(KeyError), thole.Client(self.made.path) as log:
+            log.append(b"kept")
             raise KeyError
-        self.assertEqual([record.data for record in self.client().read()], [b"kept"])
+        with self.warns(1), self.assertRaises(KeyError), thole.Client(self.made.path) as log:
+            log.submit(b"lost", expect=7)
+            raise KeyError
 
-    def test_only_a_failure_without_a_look_warns(self):
+    def test_only_a_failure_without_a_look_counts(self):
         log = self.client()
-        with self.warns(1):
-            appends = [log.submit(b"x", expect=7) for _ in range(3)]
-            self.assertRaises(thole.Refused, appends[0].result)
-            self.assertEqual((log.flush(), log.flush(), appends[1].outcome), (2, 0, "refused"))
-            del appends
-        with self.warns(0):
-            self.assertRaises(thole.Refused, log.append, b"x", expect=7)
-            self.assertEqual(log.flush(check=True), 0)
+        appends = [log.submit(b"x", expect=7) for _ in range(3)]
+        self.assertRaises(thole.Refused, appends[0].result)
+        self.assertEqual((log.flush(check=False), log.flush(), appends[1].outcome),
+                         (2, 0, "refused"))
+        self.assertRaises(thole.Refused, log.append, b"x", expect=7)
+        self.assertEqual(log.flush(), 0)
 
     def test_a_flush_raises_the_first_failure_without_a_look(self):
         log = self.client()
         appends = [log.submit(b"x", expect=7) for _ in range(3)]
         self.assertRaises(thole.Refused, appends[0].result)
         with self.assertRaises(thole.Refused) as caught:
-            log.flush(check=True)
+            log.flush()
         self.assertEqual(caught.exception.sequence, appends[1].sequence)
 
     def test_the_flush_of_another_thread_hides_no_failure(self):
         log = self.client()
-        with self.warns(1), concurrent.futures.ThreadPoolExecutor(1) as other:
+        with concurrent.futures.ThreadPoolExecutor(1) as other:
             log.submit(b"x", expect=7)
-            self.assertEqual([other.submit(log.flush).result() for _ in range(2)], [1, 0])
-        self.assertRaises(thole.Refused, log.flush, check=True)
+            self.assertEqual([other.submit(log.flush, check=False).result() for _ in range(2)],
+                             [1, 0])
+        self.assertRaises(thole.Refused, log.flush)
         self.assertEqual(log.flush(), 0)
 
     @on_a_loop
     async def test_the_flush_of_another_task_hides_no_failure(self):
-        with self.warns(1):
-            async with thole.AsyncClient(self.made.path) as log:
-                await log.submit(b"x", expect=7)
-                self.assertEqual([await asyncio.create_task(log.flush()), await log.flush(),
-                                  await log.flush()], [1, 1, 0])
+        async with thole.AsyncClient(self.made.path) as log:
+            await log.submit(b"x", expect=7)
+            self.assertEqual([await asyncio.create_task(log.flush(check=False)),
+                              await log.flush(check=False), await log.flush()], [1, 1, 0])
 
     def test_an_append_whose_client_another_thread_closes_is_unknown(self):
         log = self.client()
@@ -113,7 +109,7 @@ class Outcomes(OneNode):
         with concurrent.futures.ThreadPoolExecutor(1) as other:
             append = other.submit(log.append, b"x")
             harness.wait_for(lambda: log.pending == 1, "the client has the record")
-            log.close()
+            self.assertRaises(thole.Unknown, log.close, 0)
         self.assertRaises(thole.Unknown, append.result)
         self.assertRaises(ValueError, append.result)
         self.assertEqual(append.exception().errno, errno.EBADF)
@@ -121,21 +117,18 @@ class Outcomes(OneNode):
     @on_a_loop
     async def test_a_flush_reports_a_record_that_is_refused_behind_a_withdrawn_one(self):
         async with thole.AsyncClient(self.made.path) as log:
-            with self.assertRaises(thole.Refused):
-                async with log.lock("job", lease=2) as lock:
-                    loss = asyncio.create_task(lock.lost())
-                    self.made[1].pause()
-                    await log.submit(b"holds back the others", expect=0)
-                    withdrawn = asyncio.create_task(log.append(b"withdrawn"))
-                    await asyncio.sleep(0)
-                    refused = await log.submit(b"refused")
-                    await loss
-                    withdrawn.cancel()
-                    await asyncio.wait([withdrawn])
-                    await log.session()
-                    self.made[1].resume()
-                    await log.flush(check=True)
-            self.assertEqual(refused.exception().errno, errno.ENOLCK)
+            await log.connect()
+            self.made[1].pause()
+            await log.submit(b"holds back the others", expect=0)
+            withdrawn = asyncio.create_task(log.append(b"withdrawn"))
+            await asyncio.sleep(0)
+            await log.submit(b"refused", expect=2)
+            withdrawn.cancel()
+            await asyncio.wait([withdrawn])
+            self.made[1].resume()
+            with self.assertRaises(thole.Refused) as caught:
+                await log.flush()
+        self.assertEqual((caught.exception.reason, caught.exception.detail), ("condition", 1))
 
     @on_a_loop
     async def test_a_call_that_fails_at_once_lets_other_tasks_run(self):
@@ -167,21 +160,15 @@ class Outcomes(OneNode):
             log.append(b"tenth")
         self.assertEqual((caught.exception.reason, caught.exception.detail), ("gap", 2))
 
-    def test_the_end_of_a_program_warns(self):
-        for rest in "log.submit(b'x')", "kept = log.submit(b'x', expect=7); log.flush()":
-            done = self.python(f"import sys, thole; log = thole.Client(sys.argv[1]); {rest}")
-            self.assert_exit(done, 0, "Unnoticed")
-
     @on_a_loop
-    async def test_asyncio_flushes_and_warns_alike(self):
-        with self.warns(1):
-            async with thole.AsyncClient(self.made.path) as log:
-                with self.assertRaises(thole.Refused):
-                    await (await log.submit(b"x", expect=7))
-                await asyncio.gather(await log.submit(b"x", expect=7), return_exceptions=True)
-                await log.submit(b"x", expect=7)
-                self.assertEqual(await log.flush(), 1)
-                last = await log.submit(b"x")
+    async def test_asyncio_flushes_and_counts_alike(self):
+        async with thole.AsyncClient(self.made.path) as log:
+            with self.assertRaises(thole.Refused):
+                await (await log.submit(b"x", expect=7))
+            await asyncio.gather(await log.submit(b"x", expect=7), return_exceptions=True)
+            await log.submit(b"x", expect=7)
+            self.assertEqual(await log.flush(check=False), 1)
+            last = await log.submit(b"x")
         self.assertEqual(last.result(), 0)
 
     def test_every_wrong_argument_is_an_error_of_the_package(self):

@@ -206,7 +206,7 @@ class Asyncio(Writers):
             calls = asyncio.gather(log.append(b"y"), anext(tail), log.flush(),
                                    return_exceptions=True)
             await asyncio.sleep(0.01)
-            await log.close()
+            await log.close(0)
         for error, kind in zip(await calls, [thole.Unknown, ValueError, ValueError]):
             self.assertIsInstance(error, kind)
 

@@ -37,7 +37,7 @@ def run_sync():
         for word in WORDS[4:]:
             (log.submit if WORDS[1] == "pipelined" else log.append)(word.encode())
         if WORDS[1] == "pipelined":
-            log.flush(check=True)
+            log.flush()
         elif WORDS[1] == "exiting":
             sys.exit()
 
@@ -52,7 +52,7 @@ async def run_async():
         for word in WORDS[4:]:
             await (log.submit if WORDS[1] == "pipelined" else log.append)(word.encode())
         if WORDS[1] == "pipelined":
-            await log.flush(check=True)
+            await log.flush()
         elif WORDS[1] == "exiting":
             sys.exit()
 
