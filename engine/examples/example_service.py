@@ -50,7 +50,7 @@ class Service:
         self.fingerprint = 0  # Of the record before it; 0: not known.
         self.snapshot = 0  # The offset of the newest one.
         self.has_gap = False  # The balances lack trimmed records.
-        self.is_holder = False
+        self.lock: thole.AsyncLock | None = None  # Only while this copy decides.
         self.turn = asyncio.Lock()  # One task at a time uses the balances.
 
     def apply(self, record: thole.Record) -> None:
@@ -62,7 +62,7 @@ class Service:
                 self.balances[account] = self.balances.get(account, 0) + amount
         self.offset, self.fingerprint = record.offset + 1, thole.fingerprint(record)
 
-    async def catch_up(self) -> None:
+    async def catch_up(self, needs_all: bool = True) -> None:
         """Apply every acknowledged record. If some are trimmed, a later snapshot replaces them."""
         while True:
             try:
@@ -73,7 +73,7 @@ class Service:
                 if error.errno != errno.ERANGE:
                     raise
                 self.offset, self.fingerprint, self.has_gap = thole.START, 0, True
-        if self.has_gap:
+        if self.has_gap and needs_all:
             raise thole.Error(errno.ENODATA, "a forced trim or a retention has removed all "
                               "snapshots. If no other copy runs, use `thole restore` with a backup")
 
@@ -81,8 +81,10 @@ class Service:
         """Returns False if another writer came first. An unknown outcome ends the lock. The next
         catch_up() applies the record."""
         data = json.dumps({kind: amounts}).encode()
+        if self.lock is None:
+            raise thole.Error(errno.ENOLCK, "this copy has lost the lock")
         try:
-            await self.log.append(data, expect=self.offset)
+            await self.lock.append(data, expect=self.offset)
         except thole.Refused as error:
             if error.reason != "condition":
                 raise
@@ -98,7 +100,7 @@ class Service:
     async def refresh(self) -> None:
         async with self.turn:
             await self.catch_up()
-            if self.is_holder:
+            if self.lock:
                 await self.write_snapshot()
 
     async def trim(self) -> None:
@@ -115,14 +117,16 @@ class Service:
     async def contend(self) -> None:
         while True:
             try:
+                async with self.turn:  # No other copy can write while a holder rebuilds its state.
+                    await self.catch_up(needs_all=False)
                 async with self.log.lock(NAME, lease=LEASE_S) as lock:
                     async with self.turn:
                         await self.catch_up()  # No earlier holder can append any more.
-                        self.is_holder = True
+                        self.lock = lock
                     await lock.lost()
             except thole.Error as error:
                 report(error, is_holder=True)
-            self.is_holder = False
+            self.lock = None
             await asyncio.sleep(PERIOD_S)
 
     async def maintain(self) -> None:
@@ -132,7 +136,7 @@ class Service:
                 try:
                     await step()
                 except thole.Error as error:
-                    report(error, self.is_holder)
+                    report(error, self.lock is not None)
 
     async def answer(self, command: str) -> str:
         if command == "show":
@@ -141,7 +145,7 @@ class Service:
         match = re.fullmatch(r"add +(\S+) +([-+]?\d{1,18})", command)
         if match is None:
             return "error: use `add ACCOUNT AMOUNT` or `show`"
-        if not self.is_holder or self.has_gap or await self.log.lease_left() == 0:
+        if not self.lock or self.has_gap or await self.log.lease_left() == 0:
             return "standby"
         await self.catch_up()
         if self.offset - self.snapshot > SNAPSHOT_EVERY:
