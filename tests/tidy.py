@@ -105,7 +105,8 @@ FOLDER_USES = {
     'engine/tools': ['engine/os', 'engine/tools/common', 'bench'],
     'tests': ['engine', 'net', 'storage', 'bench', 'tests'],
 }
-INSTALLED_HEADER = 'engine/client/thole.h'  # It includes no other file of the project.
+INSTALLED_HEADER = 'engine/client/thole.h'  # Of the project it includes only its other part.
+INSTALLED_PART = 'thole_callers.h'
 
 PURE_FOLDER = 'engine/raft/'
 PURE_INCLUDES = ['stddef.h', 'stdint.h', 'string.h']
@@ -304,7 +305,8 @@ def check_layers(tree):
             tree.find('layers', source.path, 1, 'FOLDER_USES of tests/tidy.py lacks this folder')
             continue
         for line, quoted, name in includes_of(source):
-            if quoted and (source.path == INSTALLED_HEADER or not may_include(source.path, name)):
+            if quoted and not (name == INSTALLED_PART if source.path == INSTALLED_HEADER
+                               else may_include(source.path, name)):
                 used = ' '.join(FOLDER_USES[folder_of(source.path)])
                 tree.find('layers', source.path, line,
                           f'includes "{name}"; its folder may include: {used}')

@@ -287,9 +287,11 @@ class Library(CommandCase):
                               timeout=60).stdout
 
     def test_nothing_but_what_the_header_declares_can_be_seen(self):
-        header = os.path.join(harness.REPOSITORY, "engine", "client", "thole.h")
-        with open(header, encoding="utf-8") as file:
-            code = re.sub(r"/\*.*?\*/", "", file.read(), flags=re.S)
+        code = ""
+        for name in "thole.h", "thole_callers.h":
+            header = os.path.join(harness.REPOSITORY, "engine", "client", name)
+            with open(header, encoding="utf-8") as file:
+                code += re.sub(r"/\*.*?\*/", "", file.read(), flags=re.S)
         declared = set(re.findall(r"\b(thole_[a-z_]+)\(", code))
         self.assertGreater(len(declared), 20)
         for library, how in [(self.SHARED, ["-D"]), (self.STATIC, ["-g"])]:
@@ -354,6 +356,7 @@ class Source(CommandCase):
                      for path in self.introspect("build", "installed").values()}
         self.assertEqual(installed, {f"libthole.so.{VERSION}", SONAME, "libthole.so",
                                      "libthole.a", "libthole.pc", "thole.h", "thole",
+                                     "thole_callers.h",
                                      "thole-config.cmake", "thole-config-version.cmake",
                                      "example.c", "example_kv.c", "example_kv.py",
                                      "example_service.py",
