@@ -1,4 +1,4 @@
-/* thole_hosts.c: the public library looks up its host names again when no address answers.
+/* thole_hosts.c: the public library looks up its host names again when it misses a node.
  *
  * A lookup blocks, and the library has no thread. So only calls that may wait do it.
  */
@@ -10,9 +10,16 @@
 /* The words of a row of thole_lookup.addresses. */
 enum { ADDRESS, FAMILY, MAY_HAVE_IPV4 };
 
+/* An election alone causes no lookup, because a slow name server would prolong it. */
+bool thole_misses_node(const struct thole *client)
+{
+    return client_is_unanswered(client->core) || client_lacks_leader(client->core) ||
+           thole_cut_off_reader(client) != nullptr;
+}
+
 bool thole_lookup_is_due(const struct thole *client)
 {
-    if (LIKELY(!client_is_unanswered(client->core)) || clock_now_ns() < client->lookup_ns) {
+    if (LIKELY(!thole_misses_node(client)) || clock_now_ns() < client->lookup_ns) {
         return false;
     }
     bool has_names = false;
@@ -69,9 +76,9 @@ void thole_lookup_end(struct thole *client, const struct thole_lookup *lookup)
 {
     for (uint32_t i = 0; i < client->config.node_count; i++) {
         struct config_node *node = &client->config.nodes[i];
-        if (lookup->addresses[i][ADDRESS] != node->address.ipv4) {
+        if (node->host[0] != '\0' && lookup->addresses[i][ADDRESS] != 0) {
             node->address = (struct nic_address){lookup->addresses[i][ADDRESS], node->port};
-            client_set_address(client->core, node->id, node->address);
+            client_offer_address(client->core, node->id, node->address);
         }
     }
     client->lookup_ns = clock_now_ns() + MEMBERS_LOOKUP_NS;

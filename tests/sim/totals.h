@@ -67,7 +67,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(library_committed) X(library_refused) X(library_unknown) X(library_withdrawn)                \
     X(library_reopened) X(library_killed) X(library_read) X(library_reads_ended)                   \
     X(library_reads_closed) X(library_reads_timed_out) X(library_answers) X(library_cancelled)     \
-    X(library_slow_crowds) X(library_seldom_by_key)                                                \
+    X(library_slow_crowds) X(library_seldom_by_key) X(names_lagged)                                \
     X(library_sleeps) X(library_wakes) X(library_flushes) X(library_flushes_failed)                \
     X(library_early_failures) X(library_requests_withheld) X(library_repeats_equal)                \
     X(library_repeats_differed) X(library_repeats_trimmed) X(library_locks) X(library_locks_lost)  \

@@ -41,7 +41,7 @@ static void move_host(struct cluster_view *view, const char *host, uint32_t ipv4
         struct config_node *node = &view->config.nodes[i];
         if (strcmp(node->host, host) == 0) {
             node->address = view->listed[node->id] = (struct nic_address){ipv4, node->port};
-            client_set_address(view->client, node->id, node->address);
+            client_offer_address(view->client, node->id, node->address);
         }
     }
 }

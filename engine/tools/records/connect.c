@@ -36,13 +36,13 @@ int connect_open(const struct thole_settings *settings,
 void connect_wait(struct thole *client, int input_fd)
 {
     const struct config *config = thole_config(client);
-    bool is_lost = client_is_unanswered(thole_core(client));
+    bool is_lost = thole_misses_node(client);
     for (uint32_t i = 0; i < config->node_count; i++) {
         struct nic_address address;
         host_watch_set_rate(host_watch_of_client(), i,
                             is_lost ? HOST_WATCH_OFTEN : HOST_WATCH_SELDOM);
         if (host_watch_collect(host_watch_of_client(), i, &address)) {
-            client_set_address(thole_core(client), config->nodes[i].id, address);
+            client_offer_address(thole_core(client), config->nodes[i].id, address);
         }
     }
     struct pollfd input = {.fd = input_fd, .events = POLLIN};

@@ -1,7 +1,7 @@
 /* test_client_health.c: thole_get_health() beside three replicas. The linker gives the client their
  * clock. */
 #include "engine/base/clock.h"
-#include "engine/client/thole_embed.h"
+#include "engine/client/thole_internal.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
@@ -375,6 +375,27 @@ static void log_end_follows_the_log_and_outlasts_its_reader(void **)
     assert_int_equal(health().log_end, 5);
 }
 
+/* The names are never looked up here. */
+static void lookup_is_due_while_a_needed_node_is_silent(void **)
+{
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        memcpy(f.client->config.nodes[i].host, "localhost", sizeof "localhost");
+    }
+    (void)open_tail((struct thole_range){0});
+    const uint32_t follower = (world_leader(f.world) + 1) % WORLD_NODES;
+    f.hidden = 1u << follower;
+    stay_well(NOTICE_NS);
+    assert_false(thole_lookup_is_due(f.client));
+    (void)open_tail((struct thole_range){.node = follower + 1});
+    become_cut_off();
+    assert_true(thole_lookup_is_due(f.client));
+    heal();
+    assert_false(thole_lookup_is_due(f.client));
+    f.hidden = 1u << world_leader(f.world);
+    become_cut_off();
+    assert_true(thole_lookup_is_due(f.client));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -395,6 +416,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(pauses_of_the_program_cut_no_client_off, open_world,
                                         close_world),
         cmocka_unit_test_setup_teardown(tail_of_a_chosen_node_depends_only_on_that_node, open_world,
+                                        close_world),
+        cmocka_unit_test_setup_teardown(lookup_is_due_while_a_needed_node_is_silent, open_world,
                                         close_world),
         cmocka_unit_test_setup_teardown(queued_bytes_last_until_the_outcome, open_world,
                                         close_world),
