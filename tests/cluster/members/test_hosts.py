@@ -15,9 +15,10 @@ from harness import Place, cluster, library, network
 # Appends each line of its input through a client with a file, one with addresses, one that threads
 # share, and one on an event loop.
 APPENDER = """
-import asyncio, concurrent.futures, sys, thole
+import asyncio, concurrent.futures, pathlib, sys, thole
+key = pathlib.Path(sys.argv[1]).with_name("cluster.keys").read_text()
 clients = [thole.Client(sys.argv[1]),
-           thole.Client(addresses=sys.argv[2], cluster=int(sys.argv[3], 16)),
+           thole.Client(addresses=sys.argv[2], cluster=int(sys.argv[3], 16), key=key),
            thole.Client(sys.argv[1])]
 concurrent.futures.ThreadPoolExecutor().submit(clients[-1].flush).result()
 loop, on_loop = asyncio.new_event_loop(), thole.AsyncClient(sys.argv[1])
