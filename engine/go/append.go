@@ -106,11 +106,11 @@ type Pending struct {
 	cancelled  <-chan struct{}
 	sizes      []C.size_t // Those of a batch; nil for one record.
 	condition  uint64     // anyOffset: it has none.
-	cost       uint64     // Its room in the queue.
 	number     uint64     // How many appends the queue has accepted before. It is the tag too.
 	caller     uint64     // The id of the goroutine.
 	tenure     uint64
-	isDetached bool // It comes from Send, so its caller may never wait.
+	cost       uint32 // Its room in the queue.
+	isDetached bool   // It comes from Send, so its caller may never wait.
 
 	// Only the owner uses these.
 	isSubmitted    bool
@@ -205,7 +205,7 @@ func newRecord(data []byte) *Pending {
 	if err := tooLarge(1, len(data)); err != nil {
 		return &Pending{err: err}
 	}
-	cost := uint64(len(data) + recordCostBytes)
+	cost := uint32(len(data) + recordCostBytes)
 	return &Pending{data: append([]byte(nil), data...), cost: cost, condition: anyOffset}
 }
 
@@ -221,7 +221,7 @@ func newBatch(records [][]byte) *Pending {
 	if err := tooLarge(len(records), sum); err != nil {
 		return &Pending{err: err}
 	}
-	cost := uint64(sum + len(records)*recordCostBytes)
+	cost := uint32(sum + len(records)*recordCostBytes)
 	return &Pending{data: bytes.Join(records, nil), sizes: sizes, cost: cost, condition: anyOffset}
 }
 

@@ -76,13 +76,13 @@ func (q *queue) addAppend(p *Pending) *Error {
 
 // An append that exceeds the whole queue gets an empty queue for itself.
 func (q *queue) hasRoomFor(p *Pending) bool {
-	return q.usedBytes == 0 || q.usedBytes+p.cost <= q.maxBytes
+	return q.usedBytes == 0 || q.usedBytes+uint64(p.cost) <= q.maxBytes
 }
 
 func (q *queue) admit(p *Pending) {
 	p.number = q.appendCount
 	q.appendCount++
-	q.usedBytes += p.cost
+	q.usedBytes += uint64(p.cost)
 	q.ownBytes += uint64(len(p.data))
 	q.news.appends = append(q.news.appends, p)
 	q.announce()

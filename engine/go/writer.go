@@ -132,7 +132,7 @@ func (w *writer) end(p *Pending, offset uint64, err *Error) {
 	}
 	p.previous, p.next = nil, nil
 	w.dropData(p)
-	w.freedBytes += p.cost
+	w.freedBytes += uint64(p.cost)
 	if p.isSettled.Load() {
 		p.err.late.settle(offset, err)
 		p.err.late.wake()
