@@ -359,7 +359,7 @@ class Source(CommandCase):
                                      "thole_callers.h",
                                      "thole-config.cmake", "thole-config-version.cmake",
                                      "example.c", "example_kv.c", "example_kv.py",
-                                     "example_service.py",
+                                     "example_service.py", "sequencer.go",
                                      "threads.cpp", "threads.go", "Threads.java"})
 
     def test_a_client_needs_libsodium_unless_its_user_turns_keys_off(self):

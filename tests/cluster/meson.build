@@ -138,6 +138,7 @@ python_tests += {
   }],
   'cluster_whole_batches': ['python/test_whole_batches.py', ['ci']],
   'cluster_go_and_java': ['client/test_go_and_java.py', ['tools'], {'depends': installed_targets + java_targets, 'timeout': 900}],
+  'cluster_sequencer': ['client/test_sequencer.py', ['tools']],
   'cluster_bad_days': ['client/test_bad_days.py', ['tools'], {'depends': java_targets, 'priority': 10}],
   'cluster_diverged': ['storage/test_diverged.py', ['faults']],
   'cluster_lag': ['health/test_lag.py', ['faults']],
