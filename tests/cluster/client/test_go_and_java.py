@@ -63,7 +63,7 @@ class Toolchains(Language):
 class Go(Toolchains):
     def run_tests(self, flags):
         """Returns the names of those that have passed."""
-        said = self.shell(f"go version && go test -count=1 -v {flags} .", cwd=ENGINE / "go")
+        said = self.shell(f"go version && go test -count=1 -v {flags} ./...", cwd=ENGINE / "go")
         print(said.stdout)
         self.assertIn("--- PASS", said.stdout)
         return re.findall(r"--- PASS: Test(\w+)", said.stdout)
@@ -82,6 +82,14 @@ class Go(Toolchains):
     def test_its_tests_pass_with_a_newer_go(self):
         self.prefer_newer("go")
         self.run_tests("-race -short")
+
+    def test_the_manuals_unit_test_passes_with_a_sandbox(self):
+        page = Path(harness.REPOSITORY, "docs/coding/go.md").read_text()
+        code, = [one for one in re.findall(r"(?s)```go\n(.*?)```", page) if "testing.T" in one]
+        Path(self.path("main_test.go")).write_text(code)
+        said = self.shell("go mod init user && go mod edit -replace "
+                          'thole.example/thole="$SOURCE/engine/go" && go mod tidy && go test -v')
+        self.assertIn("--- PASS", said.stdout)
 
     def get_from_git(self):
         self.install()
