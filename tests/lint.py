@@ -122,8 +122,8 @@ def lint_go():
         os.environ.update(PKG_CONFIG_PATH=folder, GOCACHE=folder, CGO_CFLAGS="-O0",
                           PATH="/usr/bin:" + os.environ["PATH"])
         os.chdir(GO_MODULE)
-        programs = [path for path in files if os.path.dirname(path) != os.getcwd()]
-        return run((["go", "vet"], [one]) for one in [".", *programs]) | (differences != "")
+        programs = [path for path in files if not path.startswith(os.getcwd() + os.sep)]
+        return run((["go", "vet"], [one]) for one in ["./...", *programs]) | (differences != "")
 
 
 def lint_java():

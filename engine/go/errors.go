@@ -80,8 +80,8 @@ var (
 	// ErrTooLarge says that a record or a batch exceeds a limit.
 	ErrTooLarge = errors.New("thole: too large")
 
-	// ErrUnavailable says that the cluster is too slow for a lease, or that its nodes conflict. With
-	// context.DeadlineExceeded it says that the client is cut off: see Health.IsCutOff.
+	// ErrUnavailable says that the cluster is too slow for a lease, or that its nodes conflict.
+	// With context.DeadlineExceeded it says that the client is cut off: see Health.IsCutOff.
 	ErrUnavailable = errors.New("thole: the cluster is unavailable")
 
 	// ErrUnconfirmed says that the log may lack early records. Error.Detail is the offset that the

@@ -43,10 +43,11 @@ func (c *Client) Lock(ctx context.Context, name string, lease time.Duration) (*L
 			return newError(ErrBusy, fmt.Sprintf("the client still uses lock %q", o.lock.name))
 		}
 		// libthole would refuse the later appends too, but they wait behind the barrier.
-		for w := &o.writer; !w.keepsNumbers && w.newest != nil && w.newest.number >= t.appendCount; {
+		w := &o.writer
+		for !w.keepsNumbers && w.newest != nil && w.newest.number >= t.appendCount {
 			w.refuse(w.newest, newError(ErrNoLock, fmt.Sprintf("the client contends for %q", name)))
 		}
-		if o.lock = l; !o.writer.hasEndedBefore(t.appendCount) {
+		if o.lock = l; !w.hasEndedBefore(t.appendCount) {
 			return errWait
 		}
 		err := r.step(o, query{verb: C.THOLE_LOCK, name: name, value: uint64(lease)})
