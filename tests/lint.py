@@ -98,7 +98,8 @@ def lint_rust():
         os.environ.update(PATH="/usr/bin:" + os.environ["PATH"], CARGO_TARGET_DIR=folder,
                           THOLE_LIBRARY=os.path.abspath(EXEMPT))  # Any file: clippy does not link.
         outside = [os.path.abspath(path) for path in (  # They are not in the package.
-            "engine/rust/tests/tokio/service.rs", "tests/cluster/client/languages/defaults.rs")]
+            "engine/rust/tests/tokio/service.rs", "tests/cluster/client/languages/defaults.rs",
+            "tests/cluster/client/languages/driver.rs")]
         os.chdir(CRATE)
         commands = [["cargo-fmt", "--check"],
                     ["rustfmt", "--check", "--edition", "2021", *outside],

@@ -193,8 +193,9 @@ class Crate(Case):
         unchecked = ["--", "--skip", "a_checked_repeat_stops_at_other_bytes"]  # The former default.
         self.call("cargo", "test", "--frozen", *unchecked, cwd=crate, **variables)
         self.call("cp", "-r", Path(harness.REPOSITORY, "engine/rust/src"), crate)
-        self.call("cargo", "test", "--frozen", "--test", "clients", *unchecked, cwd=crate,
-                  **variables)
+        self.call("cargo", "test", "--frozen", "--test", "clients", *unchecked,
+                  "--skip", "only_flush_reports_withdrawn_records",  # A close reports them too.
+                  cwd=crate, **variables)
 
 
 class Jar(Case):

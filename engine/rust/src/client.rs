@@ -6,14 +6,21 @@ use crate::handle::{c_string, Handle};
 use crate::{sys, Error, Reason, Result, Settings};
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
-use std::fmt;
 use std::os::raw::c_int;
 use std::os::unix::io::{AsRawFd, RawFd};
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
+use std::{fmt, mem, ptr};
 
 /// The offset of a [repeated](Client::set_first) record that is in the log, at an offset that the
 /// cluster no longer knows.
 pub const NO_OFFSET: u64 = sys::THOLE_NO_OFFSET;
+
+/// The number under which libthole keeps the losses of a [`Client`].
+pub const CALLER: u64 = 1;
+
+/// A loss comes with the mark that releases it.
+pub type Verdict = std::result::Result<(), (u64, Error)>;
 
 /// The outcome of a submitted record.
 #[derive(Clone, Debug)]
@@ -44,7 +51,7 @@ pub struct Session {
     pub stopped: Option<Reason>,
 }
 
-/// A client of one log. It starts no thread, and its calls go on after a signal.
+/// A client of one log. It needs no thread, and its calls go on after a signal.
 ///
 /// Dropping it leaves submitted records without an outcome unknown, and early ones unconfirmed. So
 /// [flush](Self::flush) first.
@@ -62,7 +69,10 @@ pub struct Client {
     open_count: Cell<usize>,
     /// Outcomes of submitted records that an append has passed on the way to its own.
     passed: RefCell<VecDeque<Outcome>>,
+    /// How many outcomes were passed since the last flush.
+    unflushed_count: Cell<usize>,
     batch: RefCell<Batch>,
+    lookup: Cell<Option<JoinHandle<Box<sys::thole_lookup>>>>,
 }
 
 /// Room for the list of a batch, so that only a larger one allocates.
@@ -79,7 +89,9 @@ impl Client {
             handle: settings.open()?,
             open_count: Cell::new(0),
             passed: RefCell::default(),
+            unflushed_count: Cell::new(0),
             batch: RefCell::default(),
+            lookup: Cell::default(),
         })
     }
 
@@ -148,26 +160,36 @@ impl Client {
         unsafe { sys::thole_pending(self.handle.raw) as usize }
     }
 
-    /// Waits until every record has an outcome, which may be a failure.
+    /// Waits until every record has an outcome. It returns the first failure since the last flush
+    /// that [`outcomes`](Self::outcomes) has not returned; later records may have other outcomes.
+    /// All outcomes stay for that call.
     ///
     /// It also waits until all [early](crate::Ack::Early) records are durable at their offsets. If
     /// the session has stopped before that, the error has the sequence number of the first one, and
     /// its offset as the [detail](Error::detail). It also fails if
     /// [trimmed repeats](Self::set_first) have no later match.
     pub fn flush(&self) -> Result<()> {
-        self.handle
-            .wait(None, |_| unsafe { sys::thole_flush(self.handle.raw) })
-            .map_err(|error| match error.errno() {
-                Some(sys::EIO) => self.end_repeats().err().unwrap_or_else(|| {
-                    Error::unconfirmed(&self.early(), self.unconfirmed_offset())
-                }),
-                _ => error,
-            })
-            .map(drop)
+        let query = sys::thole_query {
+            size: mem::size_of::<sys::thole_query>(),
+            verb: sys::THOLE_FLUSH,
+            ..Default::default()
+        };
+        let ask = |_| unsafe { sys::thole_ask(self.handle.raw, &query, ptr::null_mut()) };
+        self.handle.wait(None, ask)?;
+        if self.first_loss(CALLER, false).is_err() {
+            self.pass_outcomes(0)?; // In libthole they would fail the next flush too.
+        }
+        self.add_passed_loss();
+        self.first_loss(CALLER, false).map_err(|(mark, error)| {
+            self.release_losses(CALLER, mark);
+            error
+        })
     }
 
     /// Sends and receives. If an outcome or a reader's record is due, it waits for one, at most for
     /// `timeout`. Returns whether there is one.
+    ///
+    /// A zero timeout never blocks, so a short-lived thread then looks up host names if needed.
     pub fn poll(&self, timeout: Option<Duration>) -> Result<bool> {
         let has_passed = !self.passed.borrow().is_empty();
         let timeout = if has_passed {
@@ -175,6 +197,9 @@ impl Client {
         } else {
             timeout
         };
+        if timeout == Some(Duration::ZERO) {
+            self.look_up_aside();
+        }
         let poll = |ms| unsafe { sys::thole_poll(self.handle.raw, ms) };
         Ok(self.handle.wait(timeout, poll)? > 0 || has_passed)
     }
@@ -186,8 +211,8 @@ impl Client {
         u64::try_from(left_ns).ok().map(Duration::from_nanos)
     }
 
-    /// Looks up the host names again if no node answers, and returns whether it did. Only an event
-    /// loop needs this call, because a poll with a zero timeout never blocks.
+    /// Looks up the host names in this thread if that is due, and returns whether it did. Polls and
+    /// the calls that wait do so by themselves.
     pub fn look_up_hosts(&self) -> bool {
         unsafe { sys::thole_look_up_hosts(self.handle.raw) }
     }
@@ -236,26 +261,81 @@ impl Client {
             .map(drop)
     }
 
-    /// Fails if trimmed repeats have succeeded, and no later repeat has matched.
-    pub(crate) fn end_repeats(&self) -> Result<()> {
-        match unsafe { sys::thole_end_repeats(self.handle.raw) } {
-            0 => Ok(()),
-            _ => Err(Error::unproven(self.handle.error_text())),
+    /// Explains trimmed repeats that lack their match, unless the session has stopped. That stop
+    /// has failed a call of the program already.
+    pub(crate) fn end_unreported_repeats(&self) -> Option<String> {
+        let fails = || unsafe { sys::thole_end_repeats(self.handle.raw) } != 0;
+        (self.session().stopped.is_none() && fails()).then(|| self.handle.error_text())
+    }
+
+    #[inline]
+    pub(crate) fn set_caller(&self, caller: u64, tenure: u64) {
+        unsafe { sys::thole_set_caller(self.handle.raw, caller, tenure) }
+    }
+
+    pub(crate) fn add_loss(&self, caller: u64, tag: u64, error: &Error) {
+        let (mut loss, text) = error.to_loss();
+        (loss.caller, loss.tag) = (caller, tag);
+        let result = unsafe { sys::thole_add_loss(self.handle.raw, &loss, text.as_ptr()) };
+        assert_eq!(result, 0, "{}", self.handle.error_text());
+    }
+
+    /// The program has not received the passed outcomes, although libthole has returned them.
+    pub(crate) fn add_passed_loss(&self) {
+        let passed = self.passed.borrow();
+        let mut newest = passed.range(passed.len().saturating_sub(self.unflushed_count.take())..);
+        if let Some(error) = newest.find_map(|done| done.offset.as_ref().err()) {
+            self.add_loss(CALLER, 0, error);
         }
     }
 
-    /// Like `end_repeats()`, unless a stop of the session has failed a call of the program already.
-    pub(crate) fn end_unreported_repeats(&self) -> Result<()> {
-        match self.session().stopped {
-            None => self.end_repeats(),
-            Some(_) => Ok(()),
+    pub(crate) fn notice(&self, tag: u64) {
+        unsafe { sys::thole_notice(self.handle.raw, tag) }
+    }
+
+    pub(crate) fn first_loss(&self, caller: u64, is_closing: bool) -> Verdict {
+        let mut loss = sys::thole_loss {
+            size: mem::size_of::<sys::thole_loss>(),
+            caller,
+            ..Default::default()
+        };
+        match unsafe { sys::thole_get_losses(self.handle.raw, &mut loss, is_closing) } {
+            0 => Ok(()),
+            _ => Err((loss.mark, Error::of_loss(&loss, self.handle.error_text()))),
+        }
+    }
+
+    pub(crate) fn release_losses(&self, caller: u64, mark: u64) {
+        unsafe { sys::thole_release_losses(self.handle.raw, caller, mark) }
+    }
+
+    /// Begins or ends a lookup of host names. If no thread can start, the next call tries again.
+    pub(crate) fn look_up_aside(&self) {
+        match self.lookup.take() {
+            Some(thread) if !thread.is_finished() => self.lookup.set(Some(thread)),
+            Some(thread) => {
+                let found = thread.join().expect("a lookup does not panic");
+                unsafe { sys::thole_lookup_end(self.handle.raw, &found) };
+            }
+            None if unsafe { sys::thole_lookup_is_due(self.handle.raw) } => {
+                let mut lookup = Box::default();
+                if unsafe { sys::thole_lookup_begin(self.handle.raw, &mut lookup) } {
+                    let run = move || {
+                        unsafe { sys::thole_lookup_run(&mut lookup) };
+                        lookup
+                    };
+                    self.lookup.set(thread::Builder::new().spawn(run).ok());
+                }
+            }
+            None => {}
         }
     }
 
     pub(crate) fn explain_stop(&self, error: Error) -> Error {
         match error.errno() {
             Some(sys::ESHUTDOWN) => {
-                error.stopped(self.session().stopped, self.unconfirmed_offset())
+                let offset = unsafe { sys::thole_unconfirmed_offset(self.handle.raw) };
+                error.stopped(self.session().stopped, offset)
             }
             _ => error,
         }
@@ -294,6 +374,7 @@ impl Client {
         loop {
             for _ in own_count.max(self.pending())..self.open_count.get() {
                 self.passed.borrow_mut().extend(self.next_outcome());
+                self.unflushed_count.set(self.unflushed_count.get() + 1);
             }
             if self.pending() == 0 {
                 return Ok(());
@@ -307,28 +388,20 @@ impl Client {
             .wait(None, |ms| unsafe { sys::thole_poll(self.handle.raw, ms) })
     }
 
-    pub(crate) fn early(&self) -> sys::thole_early {
+    pub(crate) fn awaits_confirmation(&self) -> bool {
         let mut early = sys::thole_early {
-            size: std::mem::size_of::<sys::thole_early>(),
+            size: mem::size_of::<sys::thole_early>(),
             ..Default::default()
         };
-        assert_eq!(
-            unsafe { sys::thole_get_early(self.handle.raw, &mut early) },
-            0
-        );
-        early
-    }
-
-    pub(crate) fn unconfirmed_offset(&self) -> u64 {
-        unsafe { sys::thole_unconfirmed_offset(self.handle.raw) }
+        let result = unsafe { sys::thole_get_early(self.handle.raw, &mut early) };
+        assert_eq!(result, 0);
+        early.confirmed + early.failed < early.replicated
     }
 
     /// Waits like a flush, but leaves the report of a failure to the program's own flush.
     pub(crate) fn drain(&self) -> Result<()> {
         self.pass_outcomes(0)?;
-        let is_waiting =
-            |early: sys::thole_early| early.confirmed + early.failed < early.replicated;
-        while is_waiting(self.early()) {
+        while self.awaits_confirmation() {
             self.wait_for_event()?;
         }
         Ok(())
@@ -348,11 +421,14 @@ impl Client {
 
 impl Drop for Client {
     fn drop(&mut self) {
-        if let (false, Err(error)) = (std::thread::panicking(), self.end_unreported_repeats()) {
-            panic!("{error}");
+        if let (false, Some(text)) = (thread::panicking(), self.end_unreported_repeats()) {
+            panic!("{text}");
         }
     }
 }
+
+/// The thread of a lookup shares nothing with the client.
+impl std::panic::UnwindSafe for Client {}
 
 impl AsRawFd for Client {
     fn as_raw_fd(&self) -> RawFd {

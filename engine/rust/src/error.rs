@@ -2,7 +2,8 @@
 
 use crate::sys;
 use std::borrow::Cow;
-use std::{fmt, io};
+use std::ffi::CString;
+use std::{fmt, io, mem};
 
 /// The result of every call.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -89,7 +90,10 @@ pub struct Error {
     reason: Option<Reason>,
     detail: u64,
     sequence: u64,
+    /// By which libthole knows the append.
+    pub(crate) tag: u64,
     pub(crate) origin: Option<Origin>,
+    pub(crate) is_cut_off: bool,
     text: Cow<'static, str>,
 }
 
@@ -100,27 +104,56 @@ impl Error {
             reason: None,
             detail: 0,
             sequence: 0,
+            tag: 0,
             origin: None,
+            is_cut_off: false,
             text: text.into(),
         }
     }
 
-    pub(crate) fn of_outcome(
-        done: &sys::thole_completion,
-        text: impl Into<Cow<'static, str>>,
-    ) -> Self {
-        let kind = match done.outcome {
-            sys::THOLE_REFUSED => Kind::Refused,
-            _ => Kind::Unknown,
-        };
-        Self {
-            kind,
-            reason: Reason::from_raw(done.reason),
-            detail: done.detail,
+    pub(crate) fn of_outcome(done: &sys::thole_completion, text: String) -> Self {
+        let loss = sys::thole_loss {
+            tag: done.tag,
             sequence: done.sequence,
-            origin: None,
-            text: text.into(),
+            detail: done.detail,
+            outcome: done.outcome,
+            reason: done.reason,
+            ..Default::default()
+        };
+        Self::of_loss(&loss, text)
+    }
+
+    pub(crate) fn of_loss(loss: &sys::thole_loss, text: String) -> Self {
+        Self {
+            kind: match (loss.outcome, loss.code) {
+                (sys::THOLE_REFUSED, 0) => Kind::Refused,
+                (sys::THOLE_REFUSED, errno) => Kind::Errno(errno),
+                (_, 0) => Kind::Unknown,
+                (_, errno) => Kind::Unresolved(errno),
+            },
+            reason: Reason::from_raw(loss.reason),
+            detail: loss.detail,
+            sequence: loss.sequence,
+            tag: loss.tag,
+            ..Self::of_call(0, text)
         }
+    }
+
+    pub(crate) fn to_loss(&self) -> (sys::thole_loss, CString) {
+        let is_own = |raw: &u32| Reason::from_raw(*raw) == self.reason;
+        let loss = sys::thole_loss {
+            size: mem::size_of::<sys::thole_loss>(),
+            sequence: self.sequence,
+            detail: self.detail,
+            outcome: match self.is_unknown() {
+                true => sys::THOLE_UNKNOWN,
+                false => sys::THOLE_REFUSED,
+            },
+            reason: (0..).find(is_own).expect("each reason has a number"),
+            code: self.errno().unwrap_or(0),
+            ..Default::default()
+        };
+        (loss, CString::new(&*self.text).expect("a text has no NUL"))
     }
 
     pub(crate) fn unknown(text: impl Into<Cow<'static, str>>) -> Self {
@@ -128,34 +161,6 @@ impl Error {
             kind: Kind::Unknown,
             ..Self::of_call(0, text)
         }
-    }
-
-    /// Trimmed repeats have succeeded, and no later repeat has matched.
-    pub(crate) fn unproven(text: String) -> Self {
-        Self {
-            reason: Some(Reason::Differs),
-            detail: sys::THOLE_UNCOMPARED,
-            ..Self::unknown(text)
-        }
-    }
-
-    pub(crate) fn unconfirmed(early: &sys::thole_early, offset: u64) -> Self {
-        let first = sys::thole_completion {
-            outcome: sys::THOLE_UNKNOWN,
-            reason: early.reason,
-            sequence: early.failed_sequence,
-            detail: offset,
-            ..Default::default()
-        };
-        let text = format!(
-            "the early records from offset {} (sequence number {}) on may be lost or at other \
-             offsets ({:?}). Look for them after the last confirmed record, and continue with \
-             reopen()",
-            first.detail,
-            first.sequence,
-            Reason::from_raw(first.reason).unwrap_or(Reason::Other)
-        );
-        Self::of_outcome(&first, text)
     }
 
     /// The session has stopped for this reason.
@@ -202,6 +207,14 @@ impl Error {
             Some(origin) => origin.is_uncompared,
             None => self.is_unknown() && self.detail == sys::THOLE_UNCOMPARED && !is_offset,
         }
+    }
+
+    /// The time has passed without an answer of a working leader. A reader of a quiet log, or a
+    /// contender for a lock that is taken, does not get such an error.
+    pub fn is_unavailable(&self) -> bool {
+        self.is_cut_off
+            || self.errno() == Some(sys::ETIMEDOUT)
+            || self.reason == Some(Reason::TimedOut)
     }
 
     /// There is no room for the record, a reader has no result yet, or a lock has another holder.

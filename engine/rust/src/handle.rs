@@ -107,10 +107,9 @@ impl Handle {
     ) -> Result<u32> {
         let end = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
         loop {
-            let result = call(end.map_or(-1, |end| {
-                let left_ns = end.saturating_duration_since(Instant::now()).as_nanos();
-                c_int::try_from((left_ns + 999_999) / 1_000_000).unwrap_or(c_int::MAX)
-            }));
+            let result = call(milliseconds(
+                end.map(|end| end.saturating_duration_since(Instant::now())),
+            ));
             if result != -sys::EINTR {
                 return self.check(result);
             }
@@ -122,6 +121,13 @@ impl Handle {
 pub fn c_string(what: &str, text: &[u8]) -> Result<CString> {
     CString::new(text)
         .map_err(|_| Error::of_call(sys::EINVAL, format!("the {what} has a NUL byte")))
+}
+
+/// A timeout of libthole, rounded up.
+pub fn milliseconds(timeout: Option<Duration>) -> c_int {
+    timeout.map_or(-1, |left| {
+        c_int::try_from((left.as_nanos() + 999_999) / 1_000_000).unwrap_or(c_int::MAX)
+    })
 }
 
 /// Never 0, which means a default or no limit for libthole.

@@ -12,6 +12,7 @@
 //!
 //! let log = client.share(); // Any thread or task may use it now.
 //! log.send(b"shipped").wait()?; // Or `.await`, on any executor.
+//! log.close().wait()?;
 //! # Ok::<(), thole::Error>(())
 //! ```
 #![warn(missing_docs)]
@@ -19,14 +20,18 @@
 mod client;
 mod error;
 mod handle;
+mod health;
 mod reader;
 mod requests;
 mod settings;
 mod shared;
 mod sys;
+mod tenure;
 
 pub use client::{Client, Outcome, Session, NO_OFFSET};
 pub use error::{Error, Reason, Result};
+pub use health::Health;
 pub use reader::{Bounds, Range, Reader, Record};
 pub use settings::{Ack, Repeats, Settings};
 pub use shared::{Append, Call, Lock, Records, Shared};
+pub use tenure::Tenure;

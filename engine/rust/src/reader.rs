@@ -1,6 +1,7 @@
 //! Ranges of the log, and their readers.
 
 use crate::handle::nanoseconds;
+use crate::health::Tail;
 use crate::{sys, Client, Result};
 use std::num::NonZeroU64;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -170,6 +171,7 @@ pub struct Bounds {
 pub struct Reader<'client> {
     client: &'client Client,
     raw: *mut sys::thole_reader,
+    pub(crate) tail: Tail,
 }
 
 impl Client {
@@ -179,7 +181,11 @@ impl Client {
         // SAFETY: the reader borrows the client, so it stays on its thread and closes before it.
         let result = unsafe { sys::thole_reader_open(self.handle.raw, &range.raw, &mut raw) };
         self.handle.check(result)?;
-        let reader = Reader { client: self, raw };
+        let reader = Reader {
+            client: self,
+            raw,
+            tail: range.raw.follow.then_some(raw),
+        };
         // SAFETY: the reader is open.
         let result = unsafe { sys::thole_reader_expect(raw, range.previous) };
         self.handle.check(result).map(|_| reader)
@@ -211,9 +217,16 @@ impl Reader<'_> {
     }
 
     /// The next record without a copy, or `None` at the end of the range. After `timeout` it fails
-    /// with [`would_block`](crate::Error::would_block).
+    /// with [`would_block`](crate::Error::would_block), and also with
+    /// [`is_unavailable`](crate::Error::is_unavailable) if the client is cut off.
     pub fn lend(&mut self, timeout: Option<Duration>) -> Result<Option<Record<&[u8]>>> {
-        self.take_record(timeout, true)
+        let (client, tail) = (self.client, self.tail);
+        self.take_record(timeout, true).map_err(|error| {
+            if timeout == Some(Duration::ZERO) {
+                client.look_up_aside();
+            }
+            client.explain_wait(error, timeout.unwrap_or_default(), tail)
+        })
     }
 
     /// Like [`lend`](Self::lend), for an event loop: it only looks at what polls have received.

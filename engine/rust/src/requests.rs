@@ -3,7 +3,6 @@
 use crate::handle::{c_string, nanoseconds, Handle};
 use crate::{sys, Client, Error, Result, Session};
 use std::ffi::CString;
-use std::os::raw::c_int;
 use std::time::Duration;
 use std::{mem, ptr};
 
@@ -72,6 +71,15 @@ impl Client {
             Some(sys::EAGAIN) => Error::of_call(sys::EAGAIN, self.handle.error_text()),
             _ => error,
         })
+    }
+
+    /// Like [`lock`](Self::lock), but it gives up after `limit` whatever it knows of the holder.
+    /// The error then has [`would_block`](Error::would_block), and also
+    /// [`is_unavailable`](Error::is_unavailable) if the client is cut off.
+    pub fn lock_within(&self, name: &str, lease: Duration, limit: Duration) -> Result<u64> {
+        let request = self.begin(&Query::lock(name, lease, None))?;
+        let result = request.take_answer(Some(limit), true);
+        result.map_err(|error| self.explain_wait(error, limit, None))
     }
 
     /// The rest of the lease. It fails with `ENOLCK` if the client holds no lock.
@@ -151,22 +159,25 @@ pub struct Request<'client> {
 
 impl Request<'_> {
     fn wait(&self) -> Result<u64> {
-        self.take_answer(-1)
+        self.take_answer(None, true)
     }
 
     /// It fails with `EINPROGRESS` until a poll has ended the request.
     pub fn try_wait(&self) -> Result<u64> {
-        self.take_answer(sys::THOLE_NO_POLL)
+        self.take_answer(None, false)
     }
 
-    fn take_answer(&self, timeout_ms: c_int) -> Result<u64> {
+    fn take_answer(&self, timeout: Option<Duration>, polls: bool) -> Result<u64> {
         let mut answer = sys::thole_answer {
             size: mem::size_of::<sys::thole_answer>(),
             ..Default::default()
         };
-        // SAFETY: the request is open.
-        let wait = |_| unsafe { sys::thole_request_wait(self.raw, &mut answer, timeout_ms) };
-        self.handle.wait(None, wait).map(|_| answer.value)
+        let wait = |ms| {
+            let ms = if polls { ms } else { sys::THOLE_NO_POLL };
+            // SAFETY: the request is open.
+            unsafe { sys::thole_request_wait(self.raw, &mut answer, ms) }
+        };
+        self.handle.wait(timeout, wait).map(|_| answer.value)
     }
 }
 

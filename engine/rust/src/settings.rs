@@ -37,7 +37,12 @@ pub enum Repeats {
     Accept,
 }
 
-/// The cluster and the options for [`Client::open`](crate::Client::open).
+/// The cluster and the options for [`Client::open`](crate::Client::open). They may hold a key, so
+/// a program cannot print them:
+///
+/// ```compile_fail,E0277
+/// println!("{:?}", thole::Settings::file("cluster.ini"));
+/// ```
 #[derive(Clone, Default)]
 #[must_use]
 pub struct Settings {

@@ -1,10 +1,9 @@
 //! A thread owns the client, and other threads reach it through a queue.
 
 mod calls;
-mod early;
+mod flush;
 mod futures;
 mod lock;
-mod losses;
 mod owner;
 mod promise;
 mod queue;
@@ -15,15 +14,20 @@ pub use self::futures::{Append, Call};
 pub use self::lock::Lock;
 pub use self::records::Records;
 
-use self::losses::{Caller, Losses};
-use self::owner::Owner;
-use self::promise::{lock, promise, Promise, Reply};
-use self::queue::{Id, Job, Payload, Queue, Task, CLOSED};
+use self::flush::{new_caller, Callers, PANIC_LIMIT};
+use self::promise::{block_on, lock, promise, Promise, Reply};
+use self::queue::{Appending, Id, Job, Payload, Queue, Task, CLOSED};
+use crate::client::CALLER;
 use crate::handle::Waker;
-use crate::{sys, Client, Error, Result};
+use crate::{sys, Client, Error, Health, Result};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
+use std::time::Instant;
 use std::{fmt, mem};
+
+/// So many refusals of a full queue wait for the owner's next turn, before one wakes it.
+const NEWS_MAX: usize = 1024;
 
 /// A client for any threads and tasks. Records enter the log in the order of the calls, and share
 /// commits. No call blocks, and each begins without a poll of its future.
@@ -32,10 +36,15 @@ use std::{fmt, mem};
 /// [`send`](Self::send) waits for room, and [`append`](Self::append) fails.
 ///
 /// Unless the program has called [`close`](Self::close), dropping the last clone blocks until all
-/// outcomes are known. Each [`Call`], [`Lock`] and [`Records`] holds a clone.
+/// outcomes are known, or during a panic for at most half a second. That drop reports no failure.
+/// Each [`Call`], [`Lock`] and [`Records`] holds a clone.
 pub struct Shared {
     link: Arc<Link>,
-    losses: Arc<Mutex<Losses>>,
+    caller: u64,
+    /// To which its appends belong, if a [`Lock`] has made it.
+    tenure: Option<u64>,
+    /// It has appended after a close.
+    was_late: AtomicBool,
 }
 
 struct Link {
@@ -52,26 +61,36 @@ enum IfFull {
 
 impl Client {
     /// Hands the client to a new thread. It waits for submitted records first, and discards their
-    /// [outcomes](Self::outcomes).
+    /// [outcomes](Self::outcomes). A failure among those fails the next flush or the close.
     ///
     /// # Panics
     /// If the system cannot start a thread.
     pub fn share(self) -> Shared {
         self.drain().expect("only a signal ends a wait");
+        self.add_passed_loss();
         self.outcomes().for_each(drop);
         let (queue, waker) = (Arc::<Mutex<Queue>>::default(), self.handle.waker());
-        lock(&queue).needs_reopen = self.session().stopped.is_some();
-        lock(&queue).uncompared = self.uncompared();
+        let mut first = lock(&queue);
+        first.needs_reopen = self.session().stopped.is_some();
+        (first.uncompared, first.tenure) = (self.uncompared(), self.tenure_number());
+        first.health = Some((self.health(), Instant::now()));
+        drop(first);
         let owners_queue = Arc::clone(&queue);
         let owner = thread::Builder::new()
             .name("thole".into())
-            .spawn(move || Owner::new(&self, &owners_queue).run())
+            .spawn(move || owner::run(self, &owners_queue))
             .expect("cannot start the client's thread");
-        Shared::new(Arc::new(Link {
+        let link = Link {
             queue,
             waker,
             owner: Some(owner),
-        }))
+        };
+        Shared {
+            link: Arc::new(link),
+            caller: CALLER,
+            tenure: None,
+            was_late: false.into(),
+        }
     }
 }
 
@@ -118,7 +137,8 @@ impl Shared {
             return Err(error);
         }
         if mem::take(&mut queue.needs_reopen) {
-            queue.push(Job::Reopen);
+            let id = queue.new_id();
+            queue.push(id, Job::Reopen);
             self.link.waker.wake();
         }
         Ok(())
@@ -129,87 +149,72 @@ impl Shared {
         lock(&self.link.queue).uncompared
     }
 
-    /// Waits for the outcomes of all earlier appends. It returns the first failure since the last
-    /// flush that no future has returned; later records may have other outcomes. Without such a
-    /// failure, it fails with `ECANCELED` if dropping a future has withdrawn a record.
-    ///
-    /// It also waits until [early](crate::Ack::Early) records are durable, and fails like
-    /// [`Client::flush`] if they are not. So does `close`.
-    ///
-    /// The flush of another clone does not hide the losses of this one. So give each task its own.
-    pub fn flush(&self) -> Call<()> {
-        let reply = self.begin_job(Job::Flush);
-        let (queue, own) = (Arc::clone(&self.link.queue), Arc::clone(&self.losses));
-        Call::new(self, async move {
-            reply.await.map_err(|cause| cause.unresolved(None))?;
-            let mut queue = lock(&queue);
-            let lists = [mem::take(&mut *lock(&own)), mem::take(&mut queue.losses)];
-            drop(queue);
-            lists.iter().try_for_each(Losses::check_failures)?;
-            lists.iter().try_for_each(Losses::check_withdrawals)
-        })
+    /// Like [`Client::health`]. While the client has work, its thread refreshes the values ten times
+    /// a second. A record in the queue counts with 256 bytes more.
+    pub fn health(&self) -> Health {
+        let queue = lock(&self.link.queue);
+        let (mut health, seen) = queue.health.expect("share() has set it");
+        health.silence = health.silence.map(|silence| silence + seen.elapsed());
+        health.queued_bytes += queue.queued_bytes() as u64;
+        health
     }
 
-    /// Closes the client for all clones, whose further calls fail with `ESHUTDOWN`. It waits for the
-    /// outcomes of earlier appends, and returns the first failure that it sees among them. Then it
-    /// releases the lock, and ends the reads.
-    ///
-    /// It also returns an earlier failure that no future or flush has returned. Only
-    /// [`flush`](Self::flush) reports withdrawn records.
-    ///
-    /// Dropping the future gives up: the appends without an outcome fail, and some are unknown.
-    pub fn close(&self) -> Call<()> {
-        let (promise, reply) = promise();
-        let mut queue = lock(&self.link.queue);
-        queue.closed.get_or_insert(CLOSED);
-        match queue.end.clone() {
-            Some(end) => promise.settle(end), // It has no waker yet.
-            None => queue.closers.push(promise),
+    /// A clone that stays the same caller.
+    fn alias(&self) -> Self {
+        Self {
+            link: Arc::clone(&self.link),
+            was_late: false.into(),
+            ..*self
         }
-        self.link.waker.wake();
-        Call::new(self, reply)
-    }
-
-    fn new(link: Arc<Link>) -> Self {
-        let losses = Arc::default();
-        Self { link, losses }
     }
 
     fn push(&self, payload: Payload, offset: Option<u64>, if_full: IfFull) -> Append {
-        let (promise, reply) = promise();
-        let losses = Arc::clone(&self.losses);
-        let caller = Caller { promise, losses };
+        let ((promise, reply), callers) = (promise(), Callers::of(self));
         if if_full == IfFull::Refuse {
             reply.make_prompt();
         }
-        let id = self.push_job(Job::Append(payload, offset, caller), if_full);
+        let mut queue = lock(&self.link.queue);
+        let (id, had_no_room) = (queue.new_id(), queue.is_full());
+        let mut wakes = true;
+        if let Some(error) = queue.refusal() {
+            self.was_late.store(true, Ordering::Relaxed);
+            promise.settle(Err(error));
+        } else if had_no_room && if_full == IfFull::Refuse {
+            let text = "the queue is full: wait for earlier appends, or use send()";
+            let error = Error::of_call(sys::EAGAIN, text);
+            queue.news.insert(id, Some((callers, error.clone())));
+            promise.settle(Err(error));
+            wakes = queue.news.len() > NEWS_MAX;
+        } else {
+            let append = Appending {
+                id,
+                offset,
+                callers,
+                promise,
+            };
+            let tenure = self.tenure.unwrap_or(queue.tenure);
+            queue.push(id, Job::Append(payload, tenure, append));
+        }
+        drop(queue);
+        if wakes {
+            self.link.waker.wake();
+        }
         Append {
             reply,
-            waiting: id.map(|id| (Arc::downgrade(&self.link.queue), id)),
+            queue: Arc::downgrade(&self.link.queue),
+            id,
+            had_no_room,
         }
     }
 
-    /// Returns an id if the job waits for room.
-    fn push_job(&self, job: Job, if_full: IfFull) -> Option<Id> {
+    fn push_job(&self, job: Job) {
         let mut queue = lock(&self.link.queue);
-        let is_refused = if_full == IfFull::Refuse && queue.is_full();
-        let no_room = || {
-            Error::of_call(
-                sys::EAGAIN,
-                "the queue is full: wait for earlier appends, or use send()",
-            )
-        };
-        if let Some(error) = queue.refusal().or_else(|| is_refused.then(no_room)) {
-            if let (Job::Append(.., caller), None) = (&job, queue.closed) {
-                caller.note_failure(&mut queue.losses, &error);
-            }
-            job.fail(error);
-            return None;
+        match (queue.refusal(), queue.new_id()) {
+            (Some(error), _) => job.fail(error),
+            (None, id) => queue.push(id, job),
         }
-        let id = queue.push(job);
         drop(queue);
         self.link.waker.wake();
-        id
     }
 
     fn push_task(&self, task: Task) {
@@ -224,7 +229,7 @@ impl Shared {
 
     fn begin_job<T>(&self, job: impl FnOnce(Promise<T>) -> Job) -> Reply<T> {
         let (promise, reply) = promise();
-        self.push_job(job(promise), IfFull::Wait);
+        self.push_job(job(promise));
         reply
     }
 
@@ -241,7 +246,11 @@ impl Shared {
 
 impl Clone for Shared {
     fn clone(&self) -> Self {
-        Self::new(Arc::clone(&self.link))
+        let caller = new_caller();
+        Self {
+            caller,
+            ..self.alias()
+        }
     }
 }
 
@@ -251,21 +260,36 @@ impl fmt::Debug for Shared {
     }
 }
 
+impl Link {
+    /// The owner gives up when all replies of this call are dropped.
+    fn close(&self) -> Reply<()> {
+        let (promise, reply) = promise();
+        let mut queue = lock(&self.queue);
+        queue.closed.get_or_insert(CLOSED);
+        match queue.end {
+            Some(_) => promise.settle(Ok(())), // It has no waker yet.
+            None => queue.closers.push(promise),
+        }
+        self.waker.wake();
+        reply
+    }
+}
+
 impl Drop for Link {
     fn drop(&mut self) {
         let was_open = lock(&self.queue).closed.replace(CLOSED).is_none();
-        self.waker.wake();
         // The owner itself drops the last handle if only a task's waker had kept it.
         let is_other = |owner: &JoinHandle<()>| owner.thread().id() != thread::current().id();
-        if let Some(owner) = self
-            .owner
-            .take()
-            .filter(|owner| was_open && is_other(owner))
-        {
+        let owner = self.owner.take().filter(|one| was_open && is_other(one));
+        if owner.is_some() && thread::panicking() {
+            let _ = block_on(self.close(), Some(PANIC_LIMIT)); // The panic is the failure.
+        }
+        self.waker.wake();
+        if let Some(owner) = owner.filter(|_| !thread::panicking()) {
             let _ = owner.join(); // The appends report a panic.
             let unproven = lock(&self.queue).unproven.take();
-            if let Some(error) = unproven.filter(|_| !thread::panicking()) {
-                panic!("{error}"); // Like a `Client`.
+            if let Some(text) = unproven {
+                panic!("{text}"); // Like a `Client`.
             }
         }
     }

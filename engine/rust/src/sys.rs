@@ -43,7 +43,6 @@ macro_rules! header {
 header! {
     const ENOENT: c_int = 2;
     const EINTR: c_int = 4;
-    const EIO: c_int = 5;
     const EAGAIN: c_int = 11;
     const EBUSY: c_int = 16;
     const EINVAL: c_int = 22;
@@ -60,6 +59,7 @@ header! {
     const THOLE_NO_POLL: c_int = -2;
     const THOLE_NO_TIME: u64 = 0;
     const THOLE_NO_FINGERPRINT: u64 = 0;
+    const THOLE_NEVER: u64 = u64::MAX;
 
     const THOLE_COMMITTED: u32 = 0;
     const THOLE_REFUSED: u32 = 1;
@@ -99,6 +99,7 @@ header! {
     const THOLE_TRIM: u32 = 11;
     const THOLE_FORCE_TRIM: u32 = 12;
     const THOLE_TRIM_UP_TO_READERS: u32 = 13;
+    const THOLE_FLUSH: u32 = 14;
 
     struct thole_settings {
         size: usize,
@@ -129,6 +130,38 @@ header! {
         failed_sequence: u64,
         reason: u32,
         reserved: u32,
+    }
+
+    struct thole_loss {
+        size: usize,
+        caller: u64,
+        tag: u64,
+        sequence: u64,
+        detail: u64,
+        count: u64,
+        mark: u64,
+        outcome: u32,
+        reason: u32,
+        code: c_int,
+        kind: u32,
+        has_unknown: bool,
+        reserved: [u8; 7],
+    }
+
+    struct thole_health {
+        size: usize,
+        silent_ns: u64,
+        queued_bytes: u64,
+        retransmissions: u64,
+        log_end: u64,
+        leader: u8,
+        is_cut_off: bool,
+        reserved: [u8; 6],
+    }
+
+    struct thole_lookup {
+        hosts: [[c_char; 256]; 16],
+        addresses: [[u32; 4]; 16],
     }
 
     struct thole_error {
@@ -242,15 +275,26 @@ extern "C" {
     pub fn thole_next(client: *mut thole, completions: *mut thole_completion, count: u32) -> u32;
     pub fn thole_pending(client: *mut thole) -> u32;
 
+    pub fn thole_set_caller(client: *mut thole, caller: u64, tenure: u64);
+    pub fn thole_add_loss(client: *mut thole, loss: &thole_loss, text: *const c_char) -> c_int;
+    pub fn thole_notice(client: *mut thole, tag: u64);
+    pub fn thole_get_losses(client: *mut thole, loss: &mut thole_loss, is_closing: bool) -> c_int;
+    pub fn thole_release_losses(client: *mut thole, caller: u64, mark: u64);
+
     pub fn thole_poll(client: *mut thole, timeout_ms: c_int) -> c_int;
     pub fn thole_serve(client: *mut thole, timeout_ms: c_int) -> c_int;
     pub fn thole_wake(client: *mut thole);
-    pub fn thole_flush(client: *mut thole) -> c_int;
     pub fn thole_get_early(client: *mut thole, early: *mut thole_early) -> c_int;
     pub fn thole_unconfirmed_offset(client: *mut thole) -> u64;
     pub fn thole_fd(client: *mut thole) -> c_int;
     pub fn thole_timeout_ns(client: *mut thole) -> i64;
     pub fn thole_look_up_hosts(client: *mut thole) -> bool;
+    pub fn thole_lookup_is_due(client: *mut thole) -> bool;
+    pub fn thole_lookup_begin(client: *mut thole, lookup: &mut thole_lookup) -> bool;
+    pub fn thole_lookup_run(lookup: &mut thole_lookup);
+    pub fn thole_lookup_end(client: *mut thole, lookup: &thole_lookup);
+    pub fn thole_get_health(client: *mut thole, health: &mut thole_health) -> c_int;
+    pub fn thole_explain_wait(client: *mut thole, waited_ns: u64) -> *const c_char;
 
     pub fn thole_session(client: *mut thole, session: &mut thole_session);
     pub fn thole_uncompared(client: *mut thole) -> u64;
@@ -259,6 +303,7 @@ extern "C" {
     pub fn thole_set_first(client: *mut thole, sequence: u64) -> c_int;
     pub fn thole_reopen(client: *mut thole) -> c_int;
     pub fn thole_lock_left_ms(client: *mut thole) -> c_int;
+    pub fn thole_tenure(client: *mut thole) -> u64;
 
     pub fn thole_reader_open(
         client: *mut thole,
@@ -275,11 +320,13 @@ extern "C" {
         bounds: &mut thole_bounds,
         timeout_ms: c_int,
     ) -> c_int;
+    pub fn thole_reader_explain_wait(reader: *mut thole_reader, waited_ns: u64) -> *const c_char;
     pub fn thole_reader_meets_untimed(reader: *mut thole_reader) -> bool;
     pub fn thole_fingerprint(time_ns: u64, data: *const u8, bytes: usize) -> u64;
     pub fn thole_reader_expect(reader: *mut thole_reader, fingerprint: u64) -> c_int;
     pub fn thole_reader_close(reader: *mut thole_reader);
 
+    pub fn thole_ask(client: *mut thole, query: &thole_query, answer: *mut thole_answer) -> c_int;
     pub fn thole_request_begin(
         client: *mut thole,
         query: &thole_query,

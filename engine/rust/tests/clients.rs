@@ -7,11 +7,18 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::future::Future;
 use std::net::UdpSocket;
-use std::sync::Arc;
-use std::task::{Context, Wake};
-use std::time::Duration;
+use std::panic::{catch_unwind, panic_any, AssertUnwindSafe};
+use std::sync::{Arc, Barrier};
+use std::task::{Context, Poll, Wake};
+use std::time::{Duration, SystemTime};
 use std::{io, pin::Pin, thread};
-use thole::{Client, Range, Reason, Repeats, Settings};
+use thole::{Client, Range, Reason, Repeats, Settings, Shared};
+
+/// A test that waited for this time would not end.
+const DAY: Duration = Duration::from_secs(86400);
+const MOMENT: Duration = Duration::from_millis(100);
+const ENOLCK: Option<i32> = Some(37);
+const ECANCELED: Option<i32> = Some(125);
 
 thread_local!(static ALLOCATIONS: Cell<u32> = Cell::new(0));
 
@@ -28,6 +35,23 @@ unsafe impl GlobalAlloc for Counting {
 
     unsafe fn dealloc(&self, memory: *mut u8, layout: Layout) {
         System.dealloc(memory, layout)
+    }
+}
+
+/// The executor of a task, as opposed to `wait()`.
+fn run<F: Future>(future: F) -> F::Output {
+    struct Unpark(thread::Thread);
+    impl Wake for Unpark {
+        fn wake(self: Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+    let (waker, mut future) = (Arc::new(Unpark(thread::current())).into(), Box::pin(future));
+    loop {
+        match future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            Poll::Ready(output) => return output,
+            Poll::Pending => thread::park(),
+        }
     }
 }
 
@@ -336,7 +360,7 @@ fn flush_and_close_report_the_failures_that_no_future_has_returned() -> thole::R
 }
 
 #[test]
-fn only_flush_reports_withdrawn_records() -> thole::Result<()> {
+fn flush_and_close_report_withdrawn_records() {
     let mut node = Node::new();
     let log = node.client().share();
     for _ in 0..60 {
@@ -344,9 +368,277 @@ fn only_flush_reports_withdrawn_records() -> thole::Result<()> {
     }
     let flushed = log.flush();
     node.start();
-    log.close().wait()?;
-    let lost = format!("withdrawn {} ", 60 - node.records().len());
-    assert!(flushed.wait().unwrap_err().to_string().contains(&lost));
+    assert_eq!(log.close().wait().unwrap_err().errno(), ECANCELED);
+    assert_eq!(flushed.wait().unwrap_err().errno(), ECANCELED);
+    assert!(node.records().len() < 60);
+}
+
+#[test]
+fn a_clients_flush_reports_the_failures_that_outcomes_has_not_returned() -> thole::Result<()> {
+    let node = Node::running();
+    let client = node.client();
+    let failures = || {
+        let failed = client.outcomes().filter(|done| done.offset.is_err());
+        Vec::from_iter(failed.map(|done| done.tag))
+    };
+    client.submit_batch(&[b"refused", b"too"], Some(9), 7)?;
+    client.submit(b"stored", 7)?;
+    assert_eq!(client.flush().unwrap_err().sequence(), Some(1));
+    client.flush()?;
+    assert_eq!(failures(), [7, 7]);
+
+    client.submit_at(b"passed by an append", 9, 3)?;
+    client.append(b"stored")?;
+    assert_eq!(client.flush().unwrap_err().sequence(), Some(4));
+    client.submit_at(b"received", 9, 0)?;
+    client.append_at(b"received", 9).unwrap_err();
+    assert_eq!(failures(), [3, 0]);
+    client.flush()?;
+
+    client.submit_at(b"discarded by share()", 9, 0)?;
+    let error = client.share().close().wait().unwrap_err();
+    assert_eq!(error.reason(), Some(Reason::Condition));
+    Ok(())
+}
+
+#[test]
+fn a_flush_ignores_a_failure_that_a_future_returns_while_it_runs() -> thole::Result<()> {
+    let node = Node::running();
+    let log = node.client().share();
+    let (refused, flushed) = (log.send_at(b"refused", 9), log.flush());
+    log.send(b"the flush has ended").wait()?;
+    refused.wait().unwrap_err();
+    flushed.wait()
+}
+
+#[test]
+fn threads_that_share_one_clone_each_learn_of_their_loss() {
+    let node = Node::running();
+    let (log, barrier) = (&node.client().share(), &Barrier::new(8));
+    let work = move |turn| {
+        drop(log.send_at(b"refused", 9));
+        let mut failures = vec![];
+        for now in 0..16 {
+            barrier.wait();
+            failures.extend((now % 8 == turn).then(|| log.flush().wait().is_err()));
+        }
+        assert_eq!(failures, [true, false]);
+    };
+    thread::scope(|scope| (0..8).for_each(|turn| drop(scope.spawn(move || work(turn)))));
+}
+
+#[test]
+fn a_task_that_changes_its_thread_gets_a_loss_once() {
+    let node = Node::running();
+    let log = node.client().share();
+    drop(log.send_at(b"refused", 9));
+    thread::scope(|scope| drop(scope.spawn(|| run(log.flush()).unwrap_err())));
+    run(log.flush()).unwrap();
+}
+
+#[test]
+fn a_clone_learns_of_its_loss_after_the_flush_and_the_close_of_another() -> thole::Result<()> {
+    let node = Node::running();
+    let log = node.client().share();
+    let other = log.clone();
+    drop(log.send_at(b"refused", 9));
+    other.flush().wait().unwrap_err();
+    other.close().wait()?;
+    drop(other.send(b"after the close"));
+    assert_eq!(other.close().wait().unwrap_err().errno(), Some(108));
+    let error = log.close().wait().unwrap_err();
+    assert_eq!(error.reason(), Some(Reason::Condition));
+    Ok(())
+}
+
+#[test]
+fn a_flush_reports_a_refusal_of_the_stopped_session_after_a_reopen() -> thole::Result<()> {
+    let node = Node::running();
+    let open = || Client::open(node.settings().session("orders"));
+    let log = open()?.share();
+    log.send(b"first").wait()?;
+    open()?.connect()?;
+    log.send(b"fenced").wait().unwrap_err();
+    let unseen = log.send(b"stopped");
+    log.reopen()?;
+    let error = log.flush().wait().unwrap_err();
+    assert_eq!(
+        format!("{:?}", (error.errno(), error.reason(), error.is_unknown())),
+        "(Some(108), Some(Fenced), false)"
+    );
+    assert_eq!(unseen.wait().unwrap_err().reason(), Some(Reason::Fenced));
+    log.close().wait()
+}
+
+#[test]
+fn a_panic_passes_a_drop_and_a_close_in_an_outage() {
+    struct Closing(Shared);
+    impl Drop for Closing {
+        fn drop(&mut self) {
+            assert!(self.0.close().wait().unwrap_err().is_unknown());
+        }
+    }
+    let node = Node::new();
+    for closes in [false, true] {
+        let log = Client::open(node.settings().timeout(DAY)).unwrap().share();
+        let send = log.send(b"never stored");
+        let panic = catch_unwind(AssertUnwindSafe(move || {
+            let _closing = closes.then(|| Closing(log.clone()));
+            let _last = log;
+            panic_any(7)
+        }));
+        assert_eq!(panic.unwrap_err().downcast_ref(), Some(&7));
+        assert!(send.wait().is_err());
+    }
+}
+
+#[test]
+fn a_tenure_of_a_client_ends_for_good() -> thole::Result<()> {
+    let node = Node::running();
+    let client = node.client();
+    assert_eq!(client.tenure().unwrap_err().errno(), ENOLCK);
+    client.lock("job", DAY, None)?;
+    let old = client.tenure()?;
+    assert_eq!(old.append(b"a")?, 0);
+    client.unlock()?;
+    client.lock_within("job", DAY, DAY)?;
+    for result in [
+        old.append(b"x").map(drop),
+        old.append_at(b"x", 1).map(drop),
+        old.append_batch(&[b"x"], None).map(drop),
+        old.submit(b"x", 0),
+        old.submit_at(b"x", 1, 0),
+        old.submit_batch(&[b"x"], None, 0),
+    ] {
+        assert_eq!(result.unwrap_err().errno(), ENOLCK);
+    }
+    client.append(b"b")?;
+    client.tenure()?.submit(b"c", 0)?;
+    client.flush()?;
+    client.share().send(b"d").wait()?;
+    assert_eq!(node.records(), [b"a", b"b", b"c", b"d"]);
+    Ok(())
+}
+
+#[test]
+fn no_append_of_a_shared_client_reaches_the_next_tenure() -> thole::Result<()> {
+    let node = Node::running();
+    let log = node.client().share();
+    let first = log.lock("job", DAY).wait()?;
+    let worker = first.share();
+    assert_eq!(
+        (first.send(b"a").wait()?, worker.send(b"b").wait()?),
+        (0, 1)
+    );
+    drop(first);
+    let (contention, early) = (log.lock("job", DAY), log.send(b"x"));
+    thread::sleep(MOMENT); // The owner has usually acquired the lock by now.
+    let before_the_result = log.send(b"x");
+    let second = contention.wait()?;
+    for send in [early, before_the_result, worker.send(b"x")] {
+        assert_eq!(send.wait().unwrap_err().errno(), ENOLCK);
+    }
+    drop((
+        second.send_at(b"c", 2),
+        second.send_batch(&[b"d"], None),
+        second.append(b"e"),
+        second.append_at(b"f", 5),
+        second.append_batch(&[b"g"], Some(6)),
+        log.send(b"h"),
+    ));
+    log.flush().wait()?;
+    assert_eq!(node.records().concat(), b"abcdefgh");
+    Ok(())
+}
+
+#[test]
+fn the_health_of_a_shared_client_follows_an_outage() -> thole::Result<()> {
+    let mut node = Node::new();
+    let log = node.client().share();
+    let health = log.health();
+    assert_eq!((health.leader, health.silence), (None, None));
+    assert_eq!((health.queued_bytes, health.log_end), (0, None));
+    let sends = Vec::from_iter((0..70).map(|_| log.send(&vec![0; 1 << 20])));
+    let mut tail = log.read(Range::all().follow());
+    while !log.health().is_cut_off {
+        assert!(log.health().queued_bytes >= 70 << 20);
+        thread::sleep(MOMENT);
+    }
+    let error = run(tail.next_within(Duration::from_secs(2)))
+        .unwrap()
+        .unwrap_err();
+    assert!(error.would_block() && error.is_unavailable(), "{error}");
+    drop(tail);
+    node.start();
+    sends
+        .into_iter()
+        .try_for_each(|send| send.wait().map(drop))?;
+    let health = log.health();
+    assert_eq!((health.leader, health.queued_bytes), (Some(1), 0));
+    assert!(!health.is_cut_off && health.silence.is_some());
+    Ok(())
+}
+
+#[test]
+fn a_client_that_stops_waiting_is_not_cut_off() {
+    let node = Node::new();
+    let log = node.client().share();
+    let contention = log.lock("job", DAY);
+    let becomes = |wanted| {
+        (0..600).any(|_| {
+            thread::sleep(MOMENT);
+            log.health().is_cut_off == wanted
+        })
+    };
+    assert!(becomes(true));
+    drop(contention);
+    assert!(becomes(false));
+}
+
+#[test]
+fn a_range_of_the_last_records_or_of_a_period_outlasts_a_trim() -> thole::Result<()> {
+    let node = Node::running();
+    let client = node.client();
+    for _ in 0..4 {
+        client.append(&vec![0; 1 << 20])?;
+    }
+    client.append(b"before")?;
+    let moment = SystemTime::now();
+    client.append_batch(&[b"a", b"b"], None)?;
+    assert!(client.trim(4)? > 0);
+    for range in [Range::last(2), Range::all().since(moment)] {
+        let offsets = client.read(range)?.map(|record| Ok(record?.offset));
+        assert_eq!(offsets.collect::<thole::Result<Vec<_>>>()?, [5, 6]);
+    }
+    Ok(())
+}
+
+#[test]
+fn no_output_has_the_key() -> thole::Result<()> {
+    let node = Node::running();
+    let key = std::fs::read_to_string(node.folder.join("cluster.keys")).unwrap();
+    let secret = key
+        .split_whitespace()
+        .max_by_key(|word| word.len())
+        .unwrap();
+    let open = |key: &str| Client::open(Settings::addresses(1, &node.address).key(key));
+    let client = open(&key)?;
+    let mut printed = vec![format!("{client:?} {:?}", client.read(0))];
+    for wrong in [
+        format!("{key}\0"),
+        key.replace(secret, &format!("{secret}!")),
+        secret.into(),
+    ] {
+        let errors = (
+            open(&wrong).unwrap_err(),
+            client.set_key(&wrong).unwrap_err(),
+        );
+        printed.push(format!("{errors:?}"));
+    }
+    let log = client.share();
+    printed.push(format!("{log:?} {:?}", log.lock("job", DAY).wait()?));
+    let printed = printed.concat();
+    assert!(!printed.contains(&secret[secret.len() - 16..]), "{printed}");
     Ok(())
 }
 

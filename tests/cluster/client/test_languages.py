@@ -22,6 +22,17 @@ int main() try {
     thole_flush(log.get());
 } catch (int) {}
 """
+STORES = """
+#[test]
+fn the_flush_leaves_each_failure_to_the_program() -> thole::Result<()> {
+    let open = || thole::Client::open(thole::Settings::file("cluster.ini").session("orders"));
+    let client = open()?;
+    assert_eq!(store(&client, &[b"stored"])?, []);
+    open()?.connect()?;
+    assert_eq!(store(&client, &[b"fenced", b"too"])?, [0, 1]);
+    Ok(())
+}
+"""
 TOKIO_MAIN = """
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> thole::Result<()> {
@@ -65,6 +76,9 @@ class Rust(Language):
                 '[package]\nname = "user"\nversion = "0.1.0"\nedition = "2021"\n'
                 f"[dependencies]\nthole = {{ {source} }}\n")
             self.assertIn(f"{offset} paid\n", self.shell("cargo run").stdout)
+        tests = re.findall(r"(?s)```rust\n((?:fn store|#\[test]).*?)```", page)
+        Path(self.path("src/main.rs")).write_text("".join(tests) + STORES)
+        self.assertIn("2 passed", self.shell("cargo test").stdout)
 
 
 class Tokio(Language):

@@ -10,7 +10,7 @@ impl Shared {
     /// tasks have appended meanwhile.
     pub fn connect(&self) -> Call<Session> {
         let reply = self.begin_job(Job::Connect);
-        Call::new(self, async { Ok(reply.await?.1) })
+        Call::new(self, async { Ok(reply.await?.session) })
     }
 
     /// Whether the record or batch whose append has failed with this error is in the log. Call it
@@ -27,10 +27,10 @@ impl Shared {
         }
         let reply = self.begin_job(Job::Connect);
         Call::new(self, async move {
-            let (first, session) = reply
+            let answer = reply
                 .await
                 .map_err(|cause| cause.unresolved(Some(&error)))?;
-            is_in_log(&error, session, first)
+            is_in_log(&error, answer.session, answer.value)
         })
     }
 
@@ -73,7 +73,7 @@ impl Shared {
 
     fn ask(&self, verb: u32, name: &str, value: u64) -> Call<u64> {
         let reply = self.begin_task(|promise| Task::Ask(Query::new(verb, name, value), promise));
-        Call::new(self, async { Ok(reply.await?.0) })
+        Call::new(self, async { Ok(reply.await?.value) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! The futures of a shared client, and what dropping them does.
 
 use super::promise::{block_on, lock, Reply};
-use super::queue::{Id, Queue};
+use super::queue::{Id, Queue, Task};
 use super::Shared;
 use crate::Result;
 use std::fmt;
@@ -9,22 +9,25 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Mutex, Weak};
 use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
 
 /// An append of a [`Shared`] client. Await it on any executor, or call [`wait`](Self::wait).
 ///
 /// Dropping it withdraws only a record of [`Shared::send`] that still waits for room. Any other
-/// append continues, so repeating it may duplicate the record. [`Shared::flush`] reports the
-/// withdrawal or a failure.
+/// append continues, so repeating it may duplicate the record. [`Shared::flush`] and
+/// [`Shared::close`] report the withdrawal or a failure.
 #[must_use = "the append may fail"]
 pub struct Append {
     pub(super) reply: Reply<u64>,
-    pub(super) waiting: Option<(Weak<Mutex<Queue>>, Id)>,
+    pub(super) queue: Weak<Mutex<Queue>>,
+    pub(super) id: Id,
+    pub(super) had_no_room: bool,
 }
 
 impl Append {
     /// Blocks the thread until the record is acknowledged, and returns its offset.
     pub fn wait(self) -> Result<u64> {
-        block_on(self)
+        block_on(self, None)
     }
 }
 
@@ -32,7 +35,13 @@ impl Future for Append {
     type Output = Result<u64>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        self.reply.poll_with(context, |outcome| outcome.clone())
+        let polled = self.reply.poll_with(context, |outcome| outcome.clone());
+        if let Poll::Ready(Err(_)) = polled {
+            if let Some(queue) = self.queue.upgrade() {
+                lock(&queue).notice(self.id);
+            }
+        }
+        polled
     }
 }
 
@@ -44,8 +53,8 @@ impl fmt::Debug for Append {
 
 impl Drop for Append {
     fn drop(&mut self) {
-        if let Some((queue, id)) = &self.waiting {
-            let _withdrawn = queue.upgrade().and_then(|queue| lock(&queue).withdraw(*id));
+        if let Some(queue) = self.had_no_room.then(|| self.queue.upgrade()).flatten() {
+            let _withdrawn = lock(&queue).withdraw(self.id);
         }
     }
 }
@@ -56,6 +65,8 @@ impl Drop for Append {
 #[must_use = "dropping it cancels the call"]
 pub struct Call<T> {
     future: Pin<Box<dyn Future<Output = Result<T>> + Send>>,
+    /// Of [`wait`](Self::wait).
+    pub(super) limit: Option<Duration>,
     /// It is dropped after `future`, so the owner then finds that no caller waits.
     _wake: WakeOnDrop,
 }
@@ -75,13 +86,15 @@ impl<T> Call<T> {
     ) -> Self {
         Self {
             future: Box::pin(future),
-            _wake: WakeOnDrop(log.clone()),
+            limit: None,
+            _wake: WakeOnDrop(log.alias()),
         }
     }
 
     /// Blocks the thread until the call has ended.
     pub fn wait(self) -> Result<T> {
-        block_on(self)
+        let limit = self.limit;
+        block_on(self, limit)
     }
 }
 
@@ -96,5 +109,40 @@ impl<T> Future for Call<T> {
 impl<T> fmt::Debug for Call<T> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_struct("Call").finish_non_exhaustive()
+    }
+}
+
+/// Ends with `future`, or after `limit` with an error that says whether the client is cut off.
+pub struct Within<'a, F> {
+    log: &'a Shared,
+    limit: Duration,
+    id: Id,
+    future: F,
+    timer: Option<Reply<()>>,
+}
+
+impl Shared {
+    pub(super) fn within<F>(&self, limit: Duration, id: Id, future: F) -> Within<'_, F> {
+        Within {
+            log: self,
+            limit,
+            id,
+            future,
+            timer: None,
+        }
+    }
+}
+
+impl<F: Future + Unpin> Future for Within<'_, F> {
+    type Output = Result<F::Output>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        if let Poll::Ready(output) = Pin::new(&mut self.future).poll(context) {
+            return Poll::Ready(Ok(output));
+        }
+        let (log, limit, id) = (self.log, self.limit, self.id);
+        let begin = || log.begin_task(|promise| Task::Expire(Instant::now(), limit, id, promise));
+        let timer = Pin::new(self.timer.get_or_insert_with(begin)).poll(context);
+        timer.map(|result| Err(result.expect_err("a timer only fails")))
     }
 }

@@ -1,13 +1,17 @@
 //! The lock of a shared client.
 
+use super::promise;
 use super::queue::{Id, Job, Task};
-use super::{Call, IfFull, Shared};
+use super::{Append, Call, Shared};
 use crate::requests::Query;
 use crate::Error;
 use std::time::Duration;
 
 /// A lock that [`Shared::lock`] has acquired. The client's thread renews it, also while the
 /// executor hangs. Dropping it releases the lock after the earlier appends, and does not wait.
+///
+/// Its append calls belong to this tenure. They fail with `ENOLCK` once it has ended, also if the
+/// client has acquired the lock again. A flush of the clone that has called `lock()` covers them.
 #[derive(Debug)]
 #[must_use = "dropping it releases the lock"]
 pub struct Lock {
@@ -20,18 +24,31 @@ impl Shared {
     /// Waits for the outcomes of earlier appends, and then for a lock, like
     /// [`Client::lock`](crate::Client::lock). All clones append under it. So each contender needs a
     /// client of its own, and a second call fails with `EBUSY` until the lock is released or lost.
+    ///
+    /// Appends fail with `ENOLCK` from this call until its future has returned the lock.
     pub fn lock(&self, name: &str, lease: Duration) -> Call<Lock> {
         // It exists from now on, so a dropped future also releases what was granted just then.
         let mut lock = Lock {
-            log: self.clone(),
+            log: self.alias(),
             id: self.new_id(),
             token: 0,
         };
         let query = Query::lock(name, lease, None);
         let reply = self.begin_job(|promise| Job::Lock(lock.id, query, promise));
         Call::new(self, async move {
-            lock.token = reply.await?.0;
+            let answer = reply.await?;
+            (lock.token, lock.log.tenure) = (answer.value, Some(answer.tenure));
+            promise::lock(&lock.log.link.queue).tenure = answer.tenure;
             Ok(lock)
+        })
+    }
+
+    /// Like [`lock`](Self::lock), but after `limit` it fails like
+    /// [`Client::lock_within`](crate::Client::lock_within).
+    pub fn lock_within(&self, name: &str, lease: Duration, limit: Duration) -> Call<Lock> {
+        let (log, call) = (self.alias(), self.lock(name, lease));
+        Call::new(self, async move {
+            log.within(limit, Id::default(), call).await?
         })
     }
 }
@@ -40,6 +57,41 @@ impl Lock {
     /// The fencing token, which grows with each holder.
     pub fn token(&self) -> u64 {
         self.token
+    }
+
+    /// A clone for a worker, whose appends belong to this tenure. It does not keep the lock.
+    pub fn share(&self) -> Shared {
+        self.log.clone()
+    }
+
+    /// Like [`Shared::send`], in this tenure.
+    pub fn send(&self, data: &[u8]) -> Append {
+        self.log.send(data)
+    }
+
+    /// Like [`Shared::send_at`], in this tenure.
+    pub fn send_at(&self, data: &[u8], offset: u64) -> Append {
+        self.log.send_at(data, offset)
+    }
+
+    /// Like [`Shared::send_batch`], in this tenure.
+    pub fn send_batch(&self, records: &[&[u8]], offset: Option<u64>) -> Append {
+        self.log.send_batch(records, offset)
+    }
+
+    /// Like [`Shared::append`], in this tenure.
+    pub fn append(&self, data: &[u8]) -> Append {
+        self.log.append(data)
+    }
+
+    /// Like [`Shared::append_at`], in this tenure.
+    pub fn append_at(&self, data: &[u8], offset: u64) -> Append {
+        self.log.append_at(data, offset)
+    }
+
+    /// Like [`Shared::append_batch`], in this tenure.
+    pub fn append_batch(&self, records: &[&[u8]], offset: Option<u64>) -> Append {
+        self.log.append_batch(records, offset)
     }
 
     /// The rest of the lease. It fails with `ENOLCK` if the lock is lost.
@@ -68,6 +120,6 @@ impl Lock {
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        self.log.push_job(Job::Unlock(self.id, None), IfFull::Wait);
+        self.log.push_job(Job::Unlock(self.id, None));
     }
 }

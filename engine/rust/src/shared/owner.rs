@@ -1,112 +1,127 @@
 //! The thread that owns a shared client. It carries out the jobs in their order.
 
-use super::early::{Early, Replicated};
-use super::losses::Caller;
+use super::flush::pass_news;
 use super::promise::{lock, Promise, PANICKED};
-use super::queue::{Job, Queue, CLOSED};
-use super::tasks::Tasks;
+use super::queue::{Appending, Id, Job, Queue, CLOSED};
+use super::tasks::{ready, Tasks};
 use crate::error::Origin;
-use crate::requests::Query;
+use crate::handle::milliseconds;
+use crate::requests::{Query, Request};
 use crate::{sys, Client, Error, Result};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Mutex;
+use std::time::{Duration, Instant};
 use std::{mem, thread};
 
-struct Sent {
-    caller: Caller,
-    has_condition: bool,
-}
+/// The health of a client that has work changes without an event.
+const HEALTH_PERIOD: Duration = Duration::from_millis(100);
 
-pub struct Owner<'client> {
+struct Owner<'client> {
     client: &'client Client,
     queue: &'client Mutex<Queue>,
     tasks: Tasks<'client>,
     /// Jobs that wait for room in libthole, or for the outcomes of earlier ones.
     backlog: VecDeque<Job>,
-    /// Appends without an outcome. They have adjacent tags.
-    sent: VecDeque<Sent>,
-    oldest_tag: u64,
-    early: Early,
-    /// Each flush fails with it until the session is reopened.
-    unconfirmed: Option<Error>,
-    /// Each waits until all appends below its tag have failed or are durable.
-    flushes: VecDeque<(u64, Promise<()>)>,
+    /// Appends without an outcome.
+    sent: VecDeque<Appending>,
+    /// They end in their order, so a release hides no loss from a flush that has begun before it.
+    flushes: VecDeque<(Option<Request<'client>>, Job)>,
+    /// Of the unknown appends of the latest stop, so that `resolve()` takes the error of a flush.
+    origins: BTreeMap<u64, Origin>,
     is_stopped: bool,
-    /// What the queue has of it, so that only a change takes the queue's lock.
-    uncompared: u64,
-    /// The result of `close()`.
-    end: Result<()>,
+    /// The published health says so. A later turn must correct that, also without work.
+    is_cut_off: bool,
+}
+
+/// It leaves the client in the queue, where each clone can get the verdict of its close.
+pub fn run(client: Client, queue: &Mutex<Queue>) {
+    let end = catch_unwind(AssertUnwindSafe(|| Owner::new(&client, queue).run()));
+    let end = end.unwrap_or_else(|_| Err(Error::unknown(PANICKED)));
+    let mut queue = lock(queue);
+    queue.unproven = client.end_unreported_repeats();
+    queue.end = Some(end.map(|()| client));
+    let closers = mem::take(&mut queue.closers);
+    drop(queue);
+    closers.into_iter().for_each(|closer| closer.settle(Ok(())));
 }
 
 impl<'client> Owner<'client> {
-    pub fn new(client: &'client Client, queue: &'client Mutex<Queue>) -> Self {
+    fn new(client: &'client Client, queue: &'client Mutex<Queue>) -> Self {
         Self {
             client,
             queue,
             tasks: Tasks::new(client),
             backlog: VecDeque::new(),
             sent: VecDeque::new(),
-            oldest_tag: 0,
-            early: Early::default(),
-            unconfirmed: None,
             flushes: VecDeque::new(),
+            origins: BTreeMap::new(),
             is_stopped: client.session().stopped.is_some(),
-            uncompared: 0,
-            end: Ok(()),
+            is_cut_off: false,
         }
     }
 
-    pub fn run(mut self) {
-        self.hand_out();
+    fn run(mut self) -> Result<()> {
         loop {
             let mut queue = lock(self.queue);
             self.backlog.append(&mut queue.jobs);
             self.tasks.waiting.append(&mut queue.tasks);
+            let news = mem::take(&mut queue.news);
             let has_all_jobs = queue.closed.is_some() && queue.waiting.is_empty();
-            if !queue.closers.is_empty() && !queue.closers.iter().any(Promise::is_awaited) {
-                return;
-            }
+            let gives_up =
+                !queue.closers.is_empty() && !queue.closers.iter().any(Promise::is_awaited);
             drop(queue);
-            self.submit_backlog();
+            pass_news(self.client, news);
+            if !gives_up {
+                self.submit_backlog();
+            }
             self.end_flushes();
-            let is_over = has_all_jobs && self.is_settled() && self.backlog.is_empty();
+            let is_over = has_all_jobs && self.backlog.is_empty() && self.is_settled();
+            if gives_up {
+                return is_over.then_some(()).ok_or_else(|| Error::unknown(CLOSED));
+            }
             if let Some(id) = self.tasks.tenure.filter(|_| is_over) {
                 self.tasks.unlock(id, None);
             }
             self.tasks.advance();
-            if is_over && !self.tasks.is_asking(sys::THOLE_UNLOCK) {
-                return;
+            if is_over && self.flushes.is_empty() && !self.tasks.is_asking(sys::THOLE_UNLOCK) {
+                return Ok(());
             }
-            // SAFETY: this thread has the handle. The only error is that of a wake or a signal.
-            unsafe { sys::thole_serve(self.client.handle.raw, -1) };
-            self.note_stop(); // Before any caller sees a failure, and reopens.
-            self.hand_out();
+            let has_work = !self.is_settled() || !self.tasks.is_idle() || self.is_cut_off;
+            let limits = [self.tasks.timeout(), has_work.then_some(HEALTH_PERIOD)];
+            self.serve(limits.into_iter().flatten().min());
         }
     }
 
+    fn serve(&mut self, limit: Option<Duration>) {
+        // SAFETY: this thread has the handle. The only error is that of a wake or a signal.
+        unsafe { sys::thole_serve(self.client.handle.raw, milliseconds(limit)) };
+        self.hand_out();
+    }
+
     fn is_settled(&self) -> bool {
-        self.sent.is_empty() && self.early.waiting.is_empty()
+        self.sent.is_empty() && !self.client.awaits_confirmation()
     }
 
     fn submit_backlog(&mut self) {
-        let mut freed_bytes = 0;
+        let (mut freed_bytes, mut binding) = (0, None);
         while let Some(job) = self.backlog.pop_front() {
-            let tag = self.oldest_tag + self.sent.len() as u64;
             match job {
-                Job::Append(payload, offset, caller) => {
-                    match payload.submit(self.client, offset, tag) {
-                        Ok(()) => self.sent.push_back(Sent {
-                            caller,
-                            has_condition: offset.is_some(),
-                        }),
+                Job::Append(payload, tenure, append) => {
+                    let own = (append.callers.0[0], tenure);
+                    if binding.replace(own) != Some(own) {
+                        self.client.set_caller(own.0, own.1);
+                    }
+                    match payload.submit(self.client, append.offset, append.id.0) {
+                        Ok(()) => self.sent.push_back(append),
                         Err(error) if error.would_block() => {
                             self.backlog
-                                .push_front(Job::Append(payload, offset, caller));
+                                .push_front(Job::Append(payload, tenure, append));
                             break;
                         }
                         Err(error) => {
-                            self.free(payload.bytes()); // The caller may try again.
-                            self.fail(caller, error);
+                            self.publish(payload.bytes()); // The caller may try again.
+                            self.fail(append, error);
                             continue;
                         }
                     }
@@ -121,116 +136,116 @@ impl<'client> Owner<'client> {
                 Job::Connect(promise) => self
                     .tasks
                     .ask(&Query::new(sys::THOLE_CONNECT, "", 0), Some(promise)),
-                Job::Flush(promise) => self.flushes.push_back((tag, promise)),
+                Job::Flush(_, true, _) => {
+                    match self.client.begin(&Query::new(sys::THOLE_FLUSH, "", 0)) {
+                        Ok(request) => self.flushes.push_back((Some(request), job)),
+                        Err(error) => job.fail(error),
+                    }
+                }
+                Job::Flush(..) | Job::Release(..) => self.flushes.push_back((None, job)),
                 Job::Reopen => self.reopen(),
             }
         }
-        self.free(freed_bytes);
+        if freed_bytes > 0 {
+            self.publish(freed_bytes);
+        }
     }
 
-    /// Jobs that have waited for this room need another turn of the loop.
-    fn free(&self, bytes: usize) {
+    /// Shows the client's state to the other threads, and gives them room. Jobs that have waited
+    /// for that room need another turn of the loop.
+    fn publish(&mut self, freed_bytes: usize) {
+        let health = (self.client.health(), Instant::now());
+        let has_stopped = !self.is_stopped && self.client.session().stopped.is_some();
+        self.is_stopped |= has_stopped;
+        self.is_cut_off = health.0.is_cut_off;
         let mut queue = lock(self.queue);
-        if bytes > 0 && queue.is_full() {
+        (queue.health, queue.uncompared) = (Some(health), self.client.uncompared());
+        queue.needs_reopen |= has_stopped;
+        if freed_bytes > 0 && queue.is_full() {
             self.client.handle.waker().wake();
         }
-        queue.free(bytes);
+        queue.free(freed_bytes);
     }
 
     fn end_flushes(&mut self) {
-        let oldest = self.early.waiting.front();
-        let end = oldest.map_or(self.oldest_tag, |append| append.tag);
-        let count = self.flushes.partition_point(|(tag, _)| *tag <= end);
-        // Later appends can still prove trimmed repeats.
-        if count == 0 || (self.uncompared > 0 && !self.sent.is_empty()) {
-            return;
-        }
-        let repeats = self.client.end_repeats();
-        self.note_stop();
-        if self.is_stopped {
-            self.note_unconfirmed();
-        }
-        for (_, promise) in self.flushes.drain(..count) {
-            promise.settle(repeats.clone());
+        while let Some((request, _)) = self.flushes.front() {
+            let ended = match request.as_ref().map(|request| ready(request.try_wait())) {
+                Some(None) => return,
+                ended => ended.flatten().transpose(),
+            };
+            self.hand_out();
+            match (self.flushes.pop_front().expect("it was the first").1, ended) {
+                (job, Err(error)) => job.fail(error),
+                (Job::Flush(callers, _, promise), _) => {
+                    let mut verdicts = callers.judge(self.client, false);
+                    for (_, error) in verdicts.iter_mut().filter_map(|one| one.as_mut().err()) {
+                        error.origin = self.origins.get(&error.tag).copied();
+                    }
+                    promise.settle(Ok(verdicts));
+                }
+                (Job::Release(callers, verdicts), _) => {
+                    for (caller, verdict) in callers.0.into_iter().zip(*verdicts) {
+                        if let Err((mark, _)) = verdict {
+                            self.client.release_losses(caller, mark);
+                        }
+                    }
+                }
+                _ => unreachable!("no other job waits here"),
+            }
         }
     }
 
-    fn note_unconfirmed(&self) {
-        if let Some(error) = &self.unconfirmed {
-            let losses = &mut lock(self.queue).losses;
-            losses.unconfirmed.get_or_insert_with(|| error.clone());
-        }
-    }
-
-    fn fail(&mut self, caller: Caller, error: Error) {
-        let mut queue = lock(self.queue);
-        if self.end.is_ok() && queue.closed.is_some() {
-            self.end = queue.losses.check_failures().and(Err(error.clone()));
-        }
-        caller.note_failure(&mut queue.losses, &error);
-        drop(queue);
-        caller.promise.settle(Err(error));
+    fn fail(&self, append: Appending, error: Error) {
+        append.callers.add_loss(self.client, append.id, &error);
+        append.promise.settle(Err(error));
     }
 
     /// The first record of a batch has the outcome of all.
     fn hand_out(&mut self) {
-        let uncompared = self.client.uncompared();
-        if mem::replace(&mut self.uncompared, uncompared) != uncompared {
-            lock(self.queue).uncompared = uncompared;
-        }
-        let counts = self.client.early();
+        self.publish(0); // Before any caller sees a failure, and reopens.
         for outcome in self.client.outcomes() {
-            if outcome.tag != self.oldest_tag {
+            if self.sent.front().map(|append| append.id) != Some(Id(outcome.tag)) {
                 continue;
             }
-            self.oldest_tag += 1;
-            let sent = self.sent.pop_front().expect("each tag has a promise");
+            let append = self.sent.pop_front().expect("it was the first");
             match outcome.offset {
-                Ok(offset) => {
-                    if outcome.is_early {
-                        self.early.waiting.push_back(Replicated {
-                            tag: outcome.tag,
-                            count: counts.replicated,
-                            losses: sent.caller.losses,
-                        });
-                    }
-                    sent.caller.promise.settle(Ok(offset));
-                }
+                Ok(offset) => append.promise.settle(Ok(offset)),
                 Err(mut error) => {
-                    let session = self.client.session();
-                    error.origin = Some(Origin {
-                        session: session.id,
-                        epoch: session.epoch,
-                        has_condition: sent.has_condition,
-                        is_uncompared: error.is_uncompared(),
-                    });
-                    self.fail(sent.caller, error);
+                    error.origin = Some(self.note_origin(&append, &error));
+                    self.fail(append, error);
                 }
             }
-        }
-        if let Some(error) = self
-            .early
-            .advance(&counts, self.client.unconfirmed_offset())
-        {
-            self.unconfirmed = Some(error);
-            self.note_unconfirmed();
         }
     }
 
-    fn note_stop(&mut self) {
-        if !self.is_stopped && self.client.session().stopped.is_some() {
-            self.is_stopped = true;
-            lock(self.queue).needs_reopen = true;
+    fn note_origin(&mut self, append: &Appending, error: &Error) -> Origin {
+        let session = self.client.session();
+        let origin = Origin {
+            session: session.id,
+            epoch: session.epoch,
+            has_condition: append.offset.is_some(),
+            is_uncompared: error.is_uncompared(),
+        };
+        if error.is_unknown() {
+            let is_old = |old: &Origin| (old.session, old.epoch) != (session.id, session.epoch);
+            if self.origins.values().next().map_or(false, is_old) {
+                self.origins.clear();
+            }
+            self.origins.insert(append.id.0, origin);
         }
+        origin
     }
 
     fn reopen(&mut self) {
-        self.client.drain().expect("only a signal ends a wait");
+        self.serve(Some(Duration::ZERO)); // An earlier flush must see the stop.
+        while !self.is_settled() {
+            self.serve(None);
+        }
         self.client.handle.waker().wake(); // The wait may have consumed a wake.
-        self.hand_out();
+        self.end_flushes();
         self.tasks.advance(); // An answer must come with the session that it is about.
         match self.client.reopen() {
-            Ok(()) => (self.is_stopped, self.unconfirmed) = (false, None),
+            Ok(()) => self.is_stopped = false,
             Err(error) => assert_eq!(error.errno(), Some(sys::EINVAL), "only a lock prevents it"),
         }
     }
@@ -246,31 +261,19 @@ impl Drop for Owner<'_> {
         };
         let refusal = Error::of_call(sys::ESHUTDOWN, why);
         let mut queue = lock(self.queue);
-        queue.unproven = self.client.end_unreported_repeats().err();
         self.backlog.append(&mut queue.jobs);
         self.backlog
             .extend(mem::take(&mut queue.waiting).into_values());
         self.tasks.waiting.append(&mut queue.tasks);
-        if thread::panicking() || !self.is_settled() || !self.backlog.is_empty() {
-            self.end = Err(Error::unknown(why));
-        } else if self.end.is_ok() {
-            self.end = queue.losses.check_failures().and(self.client.end_repeats());
-        }
-        (queue.closed, queue.end) = (Some(why), Some(self.end.clone()));
-        let closers = mem::take(&mut queue.closers);
+        queue.closed = Some(why);
         drop(queue);
-        for sent in self.sent.drain(..) {
-            sent.caller.promise.settle(Err(Error::unknown(why)));
+        for append in self.sent.drain(..) {
+            append.promise.settle(Err(Error::unknown(why)));
         }
-        for job in self.backlog.drain(..) {
+        let flushes = self.flushes.drain(..).map(|(_, job)| job);
+        for job in flushes.chain(self.backlog.drain(..)) {
             job.fail(refusal.clone());
         }
-        for (_, promise) in self.flushes.drain(..) {
-            promise.settle(Err(refusal.clone()));
-        }
         self.tasks.fail_all(&refusal);
-        for closer in closers {
-            closer.settle(self.end.clone());
-        }
     }
 }

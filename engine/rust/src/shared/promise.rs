@@ -6,6 +6,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
+use std::time::{Duration, Instant};
 use std::{mem, thread};
 
 pub const PANICKED: &str = "the client's thread has panicked";
@@ -22,14 +23,8 @@ thread_local! {
     /// How many of the last results that this thread has got were errors. Those of a full queue
     /// do not count, because a program that sheds load may never see a success.
     static ERROR_COUNT: Cell<u32> = Cell::new(0);
-}
-
-/// Whether the program learns a result.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Notice {
-    Possible,
-    Seen,
-    Missed,
+    /// Whether this thread is in `wait()`, as opposed to running a task.
+    pub static IS_BLOCKED: Cell<bool> = Cell::new(false);
 }
 
 #[derive(Debug)]
@@ -39,7 +34,7 @@ struct Slot<T> {
     /// A program may poll the reply only once, and take `Pending` for acceptance.
     is_prompt: bool,
     was_pending: bool,
-    notice: Notice,
+    is_dropped: bool,
 }
 
 #[derive(Debug)]
@@ -49,22 +44,13 @@ pub struct Reply<T>(Arc<Mutex<Slot<T>>>);
 /// the executor, so the queue must not be locked if the reply was polled.
 pub struct Promise<T>(Arc<Mutex<Slot<T>>>);
 
-/// Shows what becomes of a [`Reply`].
-pub struct Receipt<T>(Arc<Mutex<Slot<T>>>);
-
-impl<T> Receipt<T> {
-    pub fn notice(&self) -> Notice {
-        lock(&self.0).notice
-    }
-}
-
 pub fn promise<T>() -> (Promise<T>, Reply<T>) {
     let slot = Arc::new(Mutex::new(Slot {
         result: None,
         waker: None,
         is_prompt: false,
         was_pending: false,
-        notice: Notice::Possible,
+        is_dropped: false,
     }));
     (Promise(Arc::clone(&slot)), Reply(slot))
 }
@@ -76,11 +62,7 @@ impl<T> Promise<T> {
 
     /// Whether its reply still exists.
     pub fn is_awaited(&self) -> bool {
-        lock(&self.0).notice == Notice::Possible
-    }
-
-    pub fn receipt(&self) -> Receipt<T> {
-        Receipt(Arc::clone(&self.0))
+        !lock(&self.0).is_dropped
     }
 }
 
@@ -123,7 +105,6 @@ impl<T> Reply<T> {
             let raised = error_count.saturating_add(counts.into());
             ERROR_COUNT.with(|count| count.set(if result.is_err() { raised } else { 0 }));
             slot.was_pending = false;
-            slot.notice = Notice::Seen;
             return Poll::Ready(result);
         }
         let _earlier = slot.waker.replace(context.waker().clone());
@@ -134,10 +115,7 @@ impl<T> Reply<T> {
 
 impl<T> Drop for Reply<T> {
     fn drop(&mut self) {
-        let mut slot = lock(&self.0);
-        if slot.notice == Notice::Possible {
-            slot.notice = Notice::Missed;
-        }
+        lock(&self.0).is_dropped = true;
     }
 }
 
@@ -157,12 +135,22 @@ impl Wake for Unpark {
     }
 }
 
-pub fn block_on<F: Future + Unpin>(mut future: F) -> F::Output {
+pub fn block_on<T>(
+    mut future: impl Future<Output = Result<T>> + Unpin,
+    limit: Option<Duration>,
+) -> Result<T> {
     let waker = Arc::new(Unpark(thread::current())).into();
+    let end = limit.map(|limit| Instant::now() + limit);
     loop {
-        match Pin::new(&mut future).poll(&mut Context::from_waker(&waker)) {
-            Poll::Ready(output) => return output,
-            Poll::Pending => thread::park(),
+        IS_BLOCKED.with(|is_blocked| is_blocked.set(true));
+        let polled = Pin::new(&mut future).poll(&mut Context::from_waker(&waker));
+        IS_BLOCKED.with(|is_blocked| is_blocked.set(false));
+        let left = end.map(|end| end.saturating_duration_since(Instant::now()));
+        match (polled, left) {
+            (Poll::Ready(result), _) => return result,
+            (_, None) => thread::park(),
+            (_, Some(Duration::ZERO)) => return Err(Error::unknown("the close has given up")),
+            (_, Some(left)) => thread::park_timeout(left),
         }
     }
 }

@@ -1,11 +1,11 @@
 //! What the threads of a program ask of the owner, and the queue that carries it.
 
-use super::losses::{Caller, Losses};
+use super::flush::{Callers, News, Verdicts};
 use super::promise::Promise;
 use crate::requests::Query;
-use crate::{sys, Bounds, Client, Error, Range, Record, Result, Session};
+use crate::{sys, Bounds, Client, Error, Health, Range, Record, Result, Session};
 use std::collections::{BTreeMap, VecDeque};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const QUEUE_BYTES_MAX: usize = 32 << 20;
 /// About what a queued record takes beside its data.
@@ -50,19 +50,36 @@ impl Payload {
     }
 }
 
-/// The value that a request returns, and the session at its end.
-pub type Answer = (u64, Session);
+/// The value that a request returns, and the client's state at its end.
+pub struct Answer {
+    pub value: u64,
+    pub session: Session,
+    pub tenure: u64,
+}
+
 /// What a reader has received. It is empty at the end of the range.
 pub type Chunk = VecDeque<Result<Record>>;
 
-/// Names a reader, one tenure of a lock, or a job that waits for room. Later ones are higher.
+/// Names an append, a reader, or a call for a lock. Later ones are higher. That of an append is its
+/// tag in libthole.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Id(u64);
+pub struct Id(pub u64);
+
+pub struct Appending {
+    pub id: Id,
+    pub offset: Option<u64>,
+    pub callers: Callers,
+    pub promise: Promise<u64>,
+}
 
 /// Work on the session, which keeps the order of the calls.
 pub enum Job {
-    Append(Payload, Option<u64>, Caller),
-    Flush(Promise<()>),
+    /// With the tenure in which the program has called.
+    Append(Payload, u64, Appending),
+    /// It waits for earlier appends if the flag is set.
+    Flush(Callers, bool, Promise<Verdicts>),
+    /// The program has got these.
+    Release(Callers, Box<Verdicts>),
     Reopen,
     Connect(Promise<Answer>),
     Lock(Id, Query, Promise<Answer>),
@@ -77,6 +94,8 @@ pub enum Task {
     Bounds(Id, Promise<Bounds>),
     CloseReader(Id),
     LeaseLeft(Id, Promise<Duration>),
+    /// It fails when this time has passed since that instant, in a wait for this reader if any.
+    Expire(Instant, Duration, Id, Promise<()>),
     /// It fails when the lock is lost.
     Watch(Id, Promise<()>),
 }
@@ -91,12 +110,12 @@ impl Job {
 
     pub fn fail(self, error: Error) {
         match self {
-            Self::Append(.., caller) => caller.promise.settle(Err(error)),
-            Self::Flush(promise) => promise.settle(Err(error)),
+            Self::Append(.., append) => append.promise.settle(Err(error)),
+            Self::Flush(.., promise) => promise.settle(Err(error)),
             Self::Connect(promise) | Self::Lock(.., promise) | Self::Unlock(_, Some(promise)) => {
                 promise.settle(Err(error))
             }
-            Self::Reopen | Self::Unlock(_, None) => {}
+            Self::Release(..) | Self::Reopen | Self::Unlock(_, None) => {}
         }
     }
 }
@@ -108,7 +127,7 @@ impl Task {
             Self::Fetch(_, promise) => promise.settle(Err(error)),
             Self::Bounds(_, promise) => promise.settle(Err(error)),
             Self::LeaseLeft(_, promise) => promise.settle(Err(error)),
-            Self::Watch(_, promise) => promise.settle(Err(error)),
+            Self::Watch(_, promise) | Self::Expire(.., promise) => promise.settle(Err(error)),
             Self::OpenReader(..) | Self::CloseReader(_) => {}
         }
     }
@@ -121,19 +140,26 @@ pub struct Queue {
     /// Of these jobs, and of the owner's backlog.
     bytes: usize,
     pub waiting: BTreeMap<Id, Job>,
+    waiting_bytes: usize,
     pub tasks: Vec<Task>,
     last_id: Id,
-    pub losses: Losses,
+    pub news: News,
+    pub notice_count: u64,
+    /// Of the newest lock that the program has got.
+    pub tenure: u64,
+    /// What the owner has seen last, and when.
+    pub health: Option<(Health, Instant)>,
     /// The session has stopped, and no [`Job::Reopen`] is in progress.
     pub needs_reopen: bool,
     pub uncompared: u64,
     /// The owner has ended with trimmed repeats that lack their match, and no call has said so.
-    pub unproven: Option<Error>,
+    pub unproven: Option<String>,
     /// Why it accepts nothing more.
     pub closed: Option<&'static str>,
     /// One for each call of `close()`, until the owner has set `end`.
     pub closers: Vec<Promise<()>>,
-    pub end: Option<Result<()>>,
+    /// The client that the owner has left, unless it has given up appends.
+    pub end: Option<Result<Client>>,
 }
 
 impl Queue {
@@ -151,36 +177,52 @@ impl Queue {
         self.bytes >= QUEUE_BYTES_MAX
     }
 
-    /// Returns an id if the job must wait for room.
-    pub fn push(&mut self, job: Job) -> Option<Id> {
+    pub fn queued_bytes(&self) -> usize {
+        self.bytes + self.waiting_bytes
+    }
+
+    pub fn push(&mut self, id: Id, job: Job) {
         if self.is_full() {
-            let id = self.new_id();
+            self.waiting_bytes += job.bytes();
             self.waiting.insert(id, job);
-            return Some(id);
+        } else {
+            self.bytes += job.bytes();
+            self.jobs.push_back(job);
         }
-        self.bytes += job.bytes();
-        self.jobs.push_back(job);
-        None
+    }
+
+    fn remove_waiting(&mut self, id: Id) -> Option<Job> {
+        let job = self.waiting.remove(&id)?;
+        self.waiting_bytes -= job.bytes();
+        Some(job)
     }
 
     /// Removes an append if it still waits for room. Drop it after the queue is unlocked.
     pub fn withdraw(&mut self, id: Id) -> Option<Job> {
-        let job = self.waiting.remove(&id);
-        if let Some(Job::Append(.., caller)) = &job {
-            caller.note_withdrawal(&mut self.losses);
+        let job = self.remove_waiting(id);
+        if let Some(Job::Append(.., append)) = &job {
+            let text = "the program has withdrawn an append by dropping its future while it \
+                        waited for room: keep the future of each send()";
+            let error = Error::of_call(sys::ECANCELED, text);
+            self.news.insert(id, Some((append.callers, error)));
         }
         job
+    }
+
+    /// The program has received the failure of this append.
+    pub fn notice(&mut self, id: Id) {
+        if let Some(Some(_)) = self.news.insert(id, None) {
+            self.news.remove(&id);
+        }
+        self.notice_count += 1;
     }
 
     /// Gives the room to waiting jobs.
     pub fn free(&mut self, bytes: usize) {
         self.bytes -= bytes;
-        while !self.is_full() {
-            let oldest = self.waiting.keys().next().copied();
-            match oldest.and_then(|id| self.waiting.remove(&id)) {
-                Some(job) => self.push(job),
-                None => break,
-            };
+        while let (false, Some(&id)) = (self.is_full(), self.waiting.keys().next()) {
+            let job = self.remove_waiting(id).expect("it waits");
+            self.push(id, job);
         }
     }
 }

@@ -61,6 +61,19 @@ impl<'client> Tasks<'client> {
         self.asked.iter().any(|asked| asked.verb == verb)
     }
 
+    pub fn is_idle(&self) -> bool {
+        self.asked.is_empty() && self.readers.is_empty() && self.tenure.is_none()
+    }
+
+    /// The time until the first [`Task::Expire`] is due.
+    pub fn timeout(&self) -> Option<Duration> {
+        let left = |task: &Task| match task {
+            Task::Expire(begin, limit, ..) => Some(limit.saturating_sub(begin.elapsed())),
+            _ => None,
+        };
+        self.waiting.iter().filter_map(left).min()
+    }
+
     pub fn lock(&mut self, id: Id, query: &Query, promise: Promise<Answer>) {
         if self.tenure.is_some()
             && (self.is_asking(sys::THOLE_LOCK) || self.client.lease_left().is_ok())
@@ -125,7 +138,11 @@ impl<'client> Tasks<'client> {
                 Some(result) => {
                     if let Some(promise) = asked.promise.take() {
                         let result = result.map_err(|error| self.client.explain_stop(error));
-                        promise.settle(result.map(|value| (value, self.client.session())));
+                        promise.settle(result.map(|value| Answer {
+                            value,
+                            session: self.client.session(),
+                            tenure: self.client.tenure_number(),
+                        }));
                     }
                     false
                 }
@@ -150,6 +167,15 @@ impl<'client> Tasks<'client> {
             Task::Bounds(id, promise) => {
                 let bounds = ready(self.reader(id).and_then(|reader| reader.take_bounds(false)));
                 return settle_or_keep(promise, bounds).map(|promise| Task::Bounds(id, promise));
+            }
+            Task::Expire(begin, limit, id, promise) => {
+                let expiry = (begin.elapsed() >= limit).then(|| {
+                    let tail = self.reader(id).ok().and_then(|reader| reader.tail);
+                    let error = Error::of_call(sys::EINPROGRESS, "there is no result yet");
+                    Err(self.client.explain_wait(error, limit, tail))
+                });
+                let kept = settle_or_keep(promise, expiry);
+                return kept.map(|promise| Task::Expire(begin, limit, id, promise));
             }
             Task::Watch(id, promise) => {
                 let loss = self.lease_left(id).err().map(Err);
@@ -180,7 +206,7 @@ fn superseded() -> Error {
     Error::of_call(sys::ENOLCK, "this lock was lost or released")
 }
 
-fn ready<T>(result: Result<T>) -> Option<Result<T>> {
+pub fn ready<T>(result: Result<T>) -> Option<Result<T>> {
     match result {
         Err(error) if error.errno() == Some(sys::EINPROGRESS) => None,
         other => Some(other),

@@ -17,6 +17,7 @@ const EBUSY: Option<i32> = Some(16);
 const ERANGE: Option<i32> = Some(34);
 const ENOLCK: Option<i32> = Some(37);
 const ESHUTDOWN: Option<i32> = Some(108);
+const ECANCELED: Option<i32> = Some(125);
 
 fn patient(node: &Node) -> Shared {
     Client::open(node.settings().timeout(DAY)).unwrap().share()
@@ -53,7 +54,7 @@ async fn a_burst_waits_for_room_in_order_and_a_drop_withdraws_only_there() -> Re
     for (at, send) in sends.into_iter().enumerate().rev() {
         assert_eq!(send.await?, at as u64 + 1);
     }
-    closed.await?;
+    assert_eq!(closed.await.unwrap_err().errno(), ECANCELED);
     assert_eq!(first_bytes(&node), Vec::from_iter(0..73));
     Ok(())
 }
@@ -130,6 +131,51 @@ async fn close_reports_a_failed_append_to_every_caller() {
     for result in [closed.await, log.close().await] {
         assert_eq!(result.unwrap_err().reason(), Some(Reason::Condition));
     }
+}
+
+#[tokio::test]
+async fn flushes_that_overlap_on_one_clone_all_fail() {
+    let mut node = Node::new();
+    let log = patient(&node);
+    let begin = |_| {
+        drop(log.send_at(b"refused", 9));
+        log.flush()
+    };
+    let flushes = Vec::from_iter((0..8).map(begin));
+    assert!(waits(log.flush()).await);
+    node.start();
+    for flush in flushes {
+        assert_eq!(flush.await.unwrap_err().reason(), Some(Reason::Condition));
+    }
+    log.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_flush_ignores_a_whole_queue_of_received_failures() -> Result<()> {
+    let node = Node::new();
+    let log = node.hasty_client().share();
+    let sends = Vec::from_iter((0..100_000).map(|_| log.send(b"")));
+    for send in sends.into_iter().rev() {
+        send.await.unwrap_err();
+    }
+    log.flush().await
+}
+
+#[tokio::test]
+async fn the_error_of_a_flush_can_be_resolved() -> Result<()> {
+    let node = Node::running();
+    let settings = node.settings().timeout(Duration::from_secs(3));
+    let log = Client::open(settings.session("orders"))?.share();
+    log.send(b"-").await?;
+    node.signal("STOP");
+    drop(log.send(b"arrived"));
+    let error = log.flush().await.unwrap_err();
+    assert!(error.is_unknown() && error.is_unavailable());
+    node.signal("CONT");
+    node.client().connect()?; // The node has read its socket.
+    log.reopen()?;
+    assert!(log.resolve(&error).await?);
+    log.close().await
 }
 
 #[tokio::test]
