@@ -133,6 +133,7 @@ python_tests += {
   'cluster_fingerprints': ['client/test_fingerprints.py', ['commands', 'asan']],
   'cluster_languages': ['client/test_languages.py', ['tools'], {'depends': java_targets}],
   'cluster_language_defaults': ['client/test_language_defaults.py', ['ci'], {'depends': java_targets, 'priority': 20}],
+  'cluster_client_health': ['client/test_health.py', ['commands']],
   'cluster_language_table': ['client/test_language_table.py', ['ci'], {
     'depends': [table_driver] + java_targets, 'priority': 20,
   }],
