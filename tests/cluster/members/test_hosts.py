@@ -11,6 +11,7 @@ import sys
 
 import harness
 from harness import Place, cluster, library, network
+from harness.hosts import HostsFile, name_nodes
 
 # Appends each line of its input through a client with a file, one with addresses, one that threads
 # share, and one on an event loop.
@@ -32,42 +33,13 @@ class Hosts(cluster.Light):
     def setUp(self):
         super().setUp()
         self.made = self.cluster()
-        self.hosts = os.path.join(self.made.folder, "hosts")
-        self.tell({})
-        sources = os.path.join(self.made.folder, "nsswitch.conf")
-        with open(sources, "w", encoding="ascii") as out:
-            out.write("hosts: files\n")
-        script = (f'mount --bind {self.hosts} /etc/hosts && '
-                  f'mount --bind {sources} /etc/nsswitch.conf && exec "$@"')
-        place = Place([*harness.OWN_MOUNTS, "sh", "-c", script, "sh"])
-        try:
-            tried = place.run("true", capture_output=True, text=True)
-        except FileNotFoundError:
-            self.skipTest("unshare is not installed")
-        if tried.returncode != 0:
-            self.skipTest("cannot mount an /etc/hosts here: " + tried.stderr.strip())
-        with open(self.made.path, encoding="ascii") as file:
-            text = file.read()
-        self.made.place = place
-        for node in self.made.nodes:
-            node.place = place
-            port = node.address.split(":")[1]
-            text = text.replace(node.address, f"db{node.number}.test:{port}")
-            node.address = f"127.0.0.{node.number}:{port}"
-        with open(self.made.path, "w", encoding="ascii") as out:
-            out.write(text)
-        self.made.write_group_files(self.made.path)
+        place = HostsFile(os.path.join(self.made.folder, "hosts"))
+        name_nodes(self.made, place)
+        self.tell = place.tell
 
     def format(self):
         for node in self.made.nodes:
             node.format(place=node.place)
-
-    def tell(self, addresses):
-        """What the hosts of these numbers are from now on; others are not known."""
-        with open(self.hosts, "w", encoding="ascii") as out:
-            out.write("127.0.0.1 localhost\n")
-            for number, address in addresses.items():
-                out.write(f"{address} db{number}.test\n")
 
     def tell_all(self):
         self.tell({number: f"127.0.0.{number}" for number in [1, 2, 3]})
