@@ -86,7 +86,8 @@ class Hosts(cluster.Light):
                              for node in made.nodes)
         done = made.place.run(sys.executable, "-c", APPENDER, made.path, addresses,
                               cluster.CLUSTER_ID, input="a\n", capture_output=True, text=True,
-                              env={**os.environ, "PYTHONPATH": library.PYTHON_PATH})
+                              env={**os.environ, "PYTHONPATH": library.PYTHON_PATH,
+                                   "THOLE_KEYS": made.keys_path})
         self.assertEqual(done.stdout, "0 1 2 3\n", done.stderr)
 
     def test_a_node_that_moves_is_found_at_its_new_address(self):

@@ -52,7 +52,7 @@ class Commands(Case):
         made.write_all()
         shown, = json.loads(made.command("config", "--json").stdout)["nodes"]
         self.assertEqual((shown["address"], shown["listen"]), (node.address, listen))
-        self.assertNotIn("\nlisten", made.command("config", "--group", 0).stdout)
+        self.assertIn(f"\nlisten = {listen}", made.command("config", "--group", 0).stdout)
         self.assert_exit(made.member("move", f"1={listen}"), 2, node.argument)
         node.format()
         node.start()

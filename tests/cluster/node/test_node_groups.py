@@ -8,7 +8,7 @@ import socket
 import time
 
 import harness
-from harness import cluster, thole
+from harness import cluster, key_files, thole
 from harness.ethernet import EthernetCase
 from harness.records import Records
 from harness.disks.sick import SlowDisk
@@ -138,7 +138,7 @@ class Running(GroupsCase):
 
     @harness.part("commands")
     def test_each_group_captures_in_a_file_of_its_own(self):
-        made = self.formatted()
+        made = self.formatted(keys=key_files.UNENCRYPTED)
         made[1].start("--pcap", self.path("capture"))
         made.wait_healthy()
         for group in made.groups:

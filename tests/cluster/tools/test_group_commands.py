@@ -11,7 +11,7 @@ from pathlib import Path
 
 import harness
 from harness import cluster, free_ports, library, thole
-from harness.keys import LINES
+from harness.keys import LINES, environment
 
 
 def objects(done):
@@ -159,7 +159,8 @@ class Running(GroupCase):
         self.assertEqual([one["leader"] for one in found], [1, 2, 3])
         self.wait_check(made)
         with open(made.path, encoding="ascii") as file:  # A pipe can be read only once.
-            lines = self.on(made, "check", path="/dev/stdin", input=file.read()).stdout
+            lines = self.on(made, "check", path="/dev/stdin", input=file.read(),
+                            env=environment(made.keys_path)).stdout
         self.assertEqual(re.findall(r"(?m)^group (\d): healthy", lines), ["0", "1", "2"])
         doctor = thole("doctor", "-c", made.path, "--json")
         self.assertEqual([one["data"] for one in objects(doctor)],
