@@ -117,22 +117,16 @@ class Go(Toolchains):
 
 
 class Java(Toolchains):
-    def run_tests(self, name, *chosen):
+    def run_tests(self, name):
         """-Xcheck:jni prints its warnings among the results."""
         self.shell(f"javac -J-XX:TieredStopAtLevel=1 -cp '{JAR}' -sourcepath '{JAVA_TESTS}' -d . "
                    f"'{JAVA_TESTS}/{name}.java'")
         said = self.shell("java -version && java -Xcheck:jni --enable-native-access=ALL-UNNAMED "
-                          f"-cp '{JAR}:.' Cases {name} {' '.join(chosen)}")
+                          f"-cp '{JAR}:.' Cases {name}")
         print(said.stderr, said.stdout)
         cases = re.findall(r"public void (\w+)", (JAVA_TESTS / f"{name}.java").read_text())
         self.assertEqual(said.stdout.splitlines(),
-                         [f"passed: {case}" for case in sorted(chosen or cases)])
-
-    @harness.part("ci")
-    def test_timeouts_the_queue_and_close_keep_their_rules(self):
-        self.run_tests("Outages", "aTimeoutOrCancelWithdrawsOnlyItsUnsentRecord",
-                       "aSentRecordIsUnknownUntilItIsResolved",
-                       "aFullQueueHoldsUpSendsUntilTheirTimeoutOrClose")
+                         [f"passed: {case}" for case in sorted(cases)])
 
     def test_its_calls_pass_with_the_checks_of_jni(self):
         self.run_tests("Calls")

@@ -119,6 +119,7 @@ class Defaults(Language):
     def test_python_has_safe_defaults(self):
         self.check_python("sync")
 
+    @harness.part("tools")
     def test_asyncio_has_safe_defaults(self):
         self.check_python("async")
 

@@ -43,8 +43,8 @@ async fn main() -> thole::Result<()> {
 """
 
 
-@harness.part("ci")
 class Rust(Language):
+    @harness.part("ci")
     def test_the_tests_of_the_crate_pass(self):
         self.assertIn(f'version = "{thole.version()}"', (ENGINE / "rust/Cargo.toml").read_text())
         self.shell("cargo test --frozen", cwd=ENGINE / "rust")
