@@ -12,7 +12,7 @@ import itertools
 from typing import TYPE_CHECKING, Any, Callable, Deque, Generator, Optional
 
 from ._connection import Connection, Payload
-from ._outcomes import Cause, Outcome
+from ._outcomes import Caller, Cause, Outcome
 from ._values import Error
 
 if TYPE_CHECKING:
@@ -72,6 +72,8 @@ class AppendQueue:
     def __init__(self) -> None:
         self.backlog: Deque[Entry] = collections.deque()
         self.accepted: Deque[Entry] = collections.deque()
+        self._task: object = None  # The last one that has appended, to spare a burst its lookups.
+        self._caller: Optional[Caller] = None
 
     def has_backlog_before(self, number: int) -> bool:
         return bool(self.backlog) and self.backlog[0].number < number
@@ -87,7 +89,9 @@ class AppendQueue:
             try:
                 if not entry.waiter.done():
                     if entry.task is not None:
-                        entry._caller = connection.caller_of(entry.task)
+                        if entry.task is not self._task:
+                            self._task, self._caller = entry.task, connection.caller_of(entry.task)
+                        entry._caller = self._caller
                     if not connection.offer(entry, entry.tenure, entry.data, entry.expect):
                         return
                     self.accepted.append(entry)
