@@ -289,6 +289,7 @@ class Appends(Interrupts):
             return work
         self.at_each_bytecode(prepare)
 
+    @harness.part("commands")
     def test_no_signal_makes_a_flush_pass_a_loss(self):
         def flush():
             try:
@@ -303,6 +304,7 @@ class Appends(Interrupts):
             caught += self.with_signals(flush)
             self.assertEqual(reported[0], before + 1)
 
+    @harness.part("commands")
     def test_a_signal_handler_may_append_at_each_call_of_an_append(self):
         def profile(frame, event, _):
             if event in ("c_return", "return") and frame.f_code.co_name == "offer" and left[0] > 0:
