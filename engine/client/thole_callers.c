@@ -103,6 +103,12 @@ bool thole_is_cancelled(const struct thole *client, uint64_t number)
     return client->callers_memory != nullptr && origin_of(client, number)->is_cancelled;
 }
 
+bool thole_is_unclaimed(const struct thole *client, uint64_t number)
+{
+    return client->callers_memory == nullptr ||
+           (origin_of(client, number)->caller == 0 && !origin_of(client, number)->is_cancelled);
+}
+
 /* ---- Outcomes ---- */
 
 void thole_note_early_losses(struct thole *client)

@@ -65,8 +65,7 @@ void thole_notice(struct thole *client, uint64_t tag);
  * has. thole_reopen() removes none. Failed replicated records and unmatched repeats come first, and
  * also count for every caller until thole_reopen(), as in thole_flush().
  *
- * If the client has never had a caller or cancelled an append, the failed outcomes count that
- * thole_next() has yet to return.
+ * The failure of an append without a caller counts until thole_next() has returned it.
  *
  * With `is_closing` the call ends the repeats. Replicated records without a commit then count too,
  * and so do appends without an outcome, unless they are cancelled. */

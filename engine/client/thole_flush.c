@@ -105,7 +105,8 @@ static struct thole_loss find_unreceived(struct thole *client)
     struct thole_loss loss = {0};
     for (uint64_t number = client->failed_end; number-- > client->done_head;) {
         const struct thole_completion *done = &client->done[number & client->mask];
-        if (number < client->done_tail && done->reason != THOLE_NONE) {
+        if (number < client->done_tail && done->reason != THOLE_NONE &&
+            thole_is_unclaimed(client, number)) {
             loss = (struct thole_loss){
                 .tag = done->tag,
                 .sequence = done->sequence,
@@ -172,7 +173,7 @@ static struct thole_loss find_loss(struct thole *client, uint64_t caller, bool i
                    : thole_fail_plain(client, -EIO, THOLE_UNMATCHED_TEXT));
         return thole_repeats_loss(client);
     }
-    if (text == nullptr && client->callers_memory == nullptr) {
+    if (text == nullptr) {
         kept = find_unreceived(client);
     }
     if (is_closing && kept.kind == THOLE_LOSS_APPEND) {

@@ -288,6 +288,30 @@ static void client_without_callers_counts_the_failures_until_it_returns_them(voi
     assert_null(client->callers_memory);
 }
 
+static void cancel_hides_no_other_failure_of_a_client_without_callers(void **state)
+{
+    (void)state;
+    const uint64_t kept = send_refused(0);
+    assert_int_equal(cancel(send(0)), THOLE_REFUSED);
+    assert_int_equal(thole_flush(client), 0);
+    assert_int_equal(verdict(0, false).count, 1);
+    assert_int_equal(verdict(0, true).tag, kept);
+}
+
+static void withdrawal_wakes_an_event_loop_that_waits_for_a_flush(void **state)
+{
+    (void)state;
+    is_cut_off = true;
+    (void)send(0);
+    const struct thole_query query = {.size = sizeof query, .verb = THOLE_FLUSH};
+    struct thole_request *request;
+    assert_int_equal(thole_request_begin(client, &query, &request), 0);
+    assert_int_equal(thole_poll(client, 0), 0);
+    assert_int_equal(thole_withdraw(client, 1), 0);
+    assert_int_equal(thole_timeout_ms(client), 0);
+    thole_request_close(request);
+}
+
 static void close_counts_the_appends_without_an_outcome_unless_they_are_cancelled(void **state)
 {
     (void)state;
@@ -555,6 +579,8 @@ int main(void)
         CALLERS_TEST(cancel_drops_an_unreceived_loss_but_not_one_of_the_program),
         CALLERS_TEST(append_that_is_noticed_before_its_outcome_goes_on_without_a_loss),
         CALLERS_TEST(client_without_callers_counts_the_failures_until_it_returns_them),
+        CALLERS_TEST(cancel_hides_no_other_failure_of_a_client_without_callers),
+        CALLERS_TEST(withdrawal_wakes_an_event_loop_that_waits_for_a_flush),
         CALLERS_TEST(close_counts_the_appends_without_an_outcome_unless_they_are_cancelled),
         CALLERS_TEST(child_of_a_fork_learns_that_its_parent_has_kept_the_records),
         CALLERS_TEST(flush_waits_for_earlier_appends_only),
