@@ -170,9 +170,11 @@ static int refuse_unreadable(const char *path, int error, struct fault *fault)
     } else if (error == EACCES) {
         remedy = ". Set " KEYS_VARIABLE " to a file with this user's own key. "
                  "If no other user needs this file, `chown` it instead";
+    } else if (error == EMFILE) {
+        remedy = ". Raise the limit with `ulimit -n`";
     }
-    fault_set(fault, FAULT_USAGE, "cannot read the key file %.200s: %s%s", path, strerror(error),
-              remedy);
+    fault_set(fault, error == EMFILE ? FAULT_ENVIRONMENT : FAULT_USAGE,
+              "cannot read the key file %.200s: %s%s", path, strerror(error), remedy);
     return -error;
 }
 
