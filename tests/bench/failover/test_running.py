@@ -23,7 +23,7 @@ class Running(Light):
         found = json.loads(done.stdout)
         self.assertEqual(found["config"]["fault"], "command")
         self.assertEqual((found["config"]["target_version"], found["config"]["frames"]),
-                         ("{version} ({commit})".format(**found["tool"]), "plain"))
+                         ("{version} ({commit})".format(**found["tool"]), "encrypted"))
         self.assertEqual(len(found["repetitions"]), 2)
         for repetition in found["repetitions"]:
             self.assertGreater(repetition["new_term"], repetition["old_term"])
