@@ -552,6 +552,25 @@ fn no_append_of_a_shared_client_reaches_the_next_tenure() -> thole::Result<()> {
 }
 
 #[test]
+fn the_late_result_of_a_lost_lock_leaves_the_next_tenure_alone() -> thole::Result<()> {
+    let node = Node::running();
+    let log = node.client().share();
+    let old = log.lock("job", MOMENT);
+    let _held = loop {
+        thread::sleep(MOMENT);
+        node.signal("STOP");
+        thread::sleep(2 * MOMENT);
+        node.signal("CONT");
+        match log.lock("job", DAY).wait() {
+            Err(error) if error.errno() == Some(16) => {} // The old one is not lost yet.
+            result => break result?,
+        }
+    };
+    drop(old.wait()?);
+    log.send(b"stored").wait().map(drop)
+}
+
+#[test]
 fn the_health_of_a_shared_client_follows_an_outage() -> thole::Result<()> {
     let mut node = Node::new();
     let log = node.client().share();

@@ -38,7 +38,9 @@ impl Shared {
         Call::new(self, async move {
             let answer = reply.await?;
             (lock.token, lock.log.tenure) = (answer.value, Some(answer.tenure));
-            promise::lock(&lock.log.link.queue).tenure = answer.tenure;
+            let mut queue = promise::lock(&lock.log.link.queue);
+            queue.tenure = queue.tenure.max(answer.tenure); // A later lock may have come first.
+            drop(queue);
             Ok(lock)
         })
     }
