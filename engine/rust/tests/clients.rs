@@ -526,24 +526,22 @@ fn no_append_of_a_shared_client_reaches_the_next_tenure() -> thole::Result<()> {
     let log = node.client().share();
     let first = log.lock("job", DAY).wait()?;
     let worker = first.share();
-    assert_eq!(
-        (first.send(b"a").wait()?, worker.send(b"b").wait()?),
-        (0, 1)
-    );
+    assert_eq!(worker.send(b"ab").wait()?, 0);
     drop(first);
     let (contention, early) = (log.lock("job", DAY), log.send(b"x"));
     thread::sleep(MOMENT); // The owner has usually acquired the lock by now.
     let before_the_result = log.send(b"x");
-    let second = contention.wait()?;
+    let lock = contention.wait()?;
+    let second = lock.share();
     for send in [early, before_the_result, worker.send(b"x")] {
         assert_eq!(send.wait().unwrap_err().errno(), ENOLCK);
     }
     drop((
-        second.send_at(b"c", 2),
+        second.send_at(b"c", 1),
         second.send_batch(&[b"d"], None),
         second.append(b"e"),
-        second.append_at(b"f", 5),
-        second.append_batch(&[b"g"], Some(6)),
+        second.append_at(b"f", 4),
+        second.append_batch(&[b"g"], Some(5)),
         log.send(b"h"),
     ));
     log.flush().wait()?;
@@ -568,6 +566,22 @@ fn the_late_result_of_a_lost_lock_leaves_the_next_tenure_alone() -> thole::Resul
     };
     drop(old.wait()?);
     log.send(b"stored").wait().map(drop)
+}
+
+#[test]
+fn tasks_that_share_a_lock_each_learn_of_their_loss() -> thole::Result<()> {
+    let node = Node::running();
+    let log = node.client().share();
+    let lock = log.lock("job", DAY).wait()?;
+    let tasks = [lock.share(), lock.share()];
+    for task in &tasks {
+        drop(task.send_at(b"refused", 9));
+    }
+    for task in &tasks {
+        run(task.flush()).unwrap_err();
+        run(task.flush())?;
+    }
+    Ok(())
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::promise;
 use super::queue::{Id, Job, Task};
-use super::{Append, Call, Shared};
+use super::{Call, Shared};
 use crate::requests::Query;
 use crate::Error;
 use std::time::Duration;
@@ -10,8 +10,7 @@ use std::time::Duration;
 /// A lock that [`Shared::lock`] has acquired. The client's thread renews it, also while the
 /// executor hangs. Dropping it releases the lock after the earlier appends, and does not wait.
 ///
-/// Its append calls belong to this tenure. They fail with `ENOLCK` once it has ended, also if the
-/// client has acquired the lock again. A flush of the clone that has called `lock()` covers them.
+/// Its append calls are those of [`share`](Self::share).
 #[derive(Debug)]
 #[must_use = "dropping it releases the lock"]
 pub struct Lock {
@@ -61,39 +60,12 @@ impl Lock {
         self.token
     }
 
-    /// A clone for a worker, whose appends belong to this tenure. It does not keep the lock.
+    /// A clone whose appends belong to this tenure. They fail with `ENOLCK` once it has ended, also
+    /// if the client has acquired the lock again. The clone does not keep the lock.
+    ///
+    /// Give each task its own, and flush the one that has sent the records.
     pub fn share(&self) -> Shared {
         self.log.clone()
-    }
-
-    /// Like [`Shared::send`], in this tenure.
-    pub fn send(&self, data: &[u8]) -> Append {
-        self.log.send(data)
-    }
-
-    /// Like [`Shared::send_at`], in this tenure.
-    pub fn send_at(&self, data: &[u8], offset: u64) -> Append {
-        self.log.send_at(data, offset)
-    }
-
-    /// Like [`Shared::send_batch`], in this tenure.
-    pub fn send_batch(&self, records: &[&[u8]], offset: Option<u64>) -> Append {
-        self.log.send_batch(records, offset)
-    }
-
-    /// Like [`Shared::append`], in this tenure.
-    pub fn append(&self, data: &[u8]) -> Append {
-        self.log.append(data)
-    }
-
-    /// Like [`Shared::append_at`], in this tenure.
-    pub fn append_at(&self, data: &[u8], offset: u64) -> Append {
-        self.log.append_at(data, offset)
-    }
-
-    /// Like [`Shared::append_batch`], in this tenure.
-    pub fn append_batch(&self, records: &[&[u8]], offset: Option<u64>) -> Append {
-        self.log.append_batch(records, offset)
     }
 
     /// The rest of the lease. It fails with `ENOLCK` if the lock is lost.

@@ -178,13 +178,7 @@ impl Caller {
                 return Ok(self.lock.insert(lock).token().to_string());
             }
             "unlock" => run(self.lock.take().unwrap().unlock(), limit)??,
-            "lock_append" => {
-                let send = match &self.lock {
-                    Some(lock) => lock.send(data),
-                    None => self.tenure.as_ref().unwrap().send(data),
-                };
-                run(send, limit)?.map(drop)?
-            }
+            "lock_append" => run(self.tenure.as_ref().unwrap().send(data), limit)?.map(drop)?,
             "next" => {
                 let tail = self
                     .tail
