@@ -20,7 +20,6 @@ use self::queue::{Appending, Id, Job, Payload, Queue, Task, CLOSED};
 use crate::client::CALLER;
 use crate::handle::Waker;
 use crate::{sys, Client, Error, Health, Result};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
@@ -43,8 +42,6 @@ pub struct Shared {
     caller: u64,
     /// To which its appends belong, if a [`Lock`] has made it.
     tenure: Option<u64>,
-    /// It has appended after a close.
-    was_late: AtomicBool,
 }
 
 struct Link {
@@ -89,7 +86,6 @@ impl Client {
             link: Arc::new(link),
             caller: CALLER,
             tenure: None,
-            was_late: false.into(),
         }
     }
 }
@@ -163,7 +159,6 @@ impl Shared {
     fn alias(&self) -> Self {
         Self {
             link: Arc::clone(&self.link),
-            was_late: false.into(),
             ..*self
         }
     }
@@ -175,9 +170,9 @@ impl Shared {
         }
         let mut queue = lock(&self.link.queue);
         let (id, had_no_room) = (queue.new_id(), queue.is_full());
-        let mut wakes = true;
+        let (mut wakes, is_late) = (true, queue.closed.is_some());
         if let Some(error) = queue.refusal() {
-            self.was_late.store(true, Ordering::Relaxed);
+            queue.late_count += 1;
             promise.settle(Err(error));
         } else if had_no_room && if_full == IfFull::Refuse {
             let text = "the queue is full: wait for earlier appends, or use send()";
@@ -204,6 +199,7 @@ impl Shared {
             queue: Arc::downgrade(&self.link.queue),
             id,
             had_no_room,
+            is_late,
         }
     }
 

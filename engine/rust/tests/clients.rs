@@ -444,8 +444,6 @@ fn a_clone_learns_of_its_loss_after_the_flush_and_the_close_of_another() -> thol
     drop(log.send_at(b"refused", 9));
     other.flush().wait().unwrap_err();
     other.close().wait()?;
-    drop(other.send(b"after the close"));
-    assert_eq!(other.close().wait().unwrap_err().errno(), Some(108));
     let error = log.close().wait().unwrap_err();
     assert_eq!(error.reason(), Some(Reason::Condition));
     Ok(())
@@ -582,6 +580,19 @@ fn tasks_that_share_a_lock_each_learn_of_their_loss() -> thole::Result<()> {
         run(task.flush())?;
     }
     Ok(())
+}
+
+#[test]
+fn a_close_reports_an_unnoticed_append_after_the_close_of_another() -> thole::Result<()> {
+    let node = Node::running();
+    let log = node.client().share();
+    let lock = log.lock("job", DAY).wait()?;
+    let other = log.clone();
+    other.close().wait()?;
+    let late = lock.share().send(b"refused");
+    assert_eq!(log.close().wait().unwrap_err().errno(), Some(108));
+    late.wait().unwrap_err();
+    log.close().wait()
 }
 
 #[test]

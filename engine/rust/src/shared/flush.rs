@@ -101,7 +101,7 @@ impl Shared {
     /// During a panic, [`wait`](Call::wait) gives up within half a second.
     pub fn close(&self) -> Call<()> {
         let (log, callers, reply) = (self.alias(), Callers::of(self), self.link.close());
-        let was_late = self.was_late.load(Ordering::Relaxed);
+        let was_late = lock(&self.link.queue).late_count > 0;
         let mut call = Call::new(self, async move {
             reply.await?;
             let queue = &mut *lock(&log.link.queue);

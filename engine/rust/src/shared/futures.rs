@@ -4,12 +4,12 @@ use super::promise::{block_on, lock, Reply};
 use super::queue::{Id, Queue, Task};
 use super::Shared;
 use crate::Result;
-use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Mutex, Weak};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
+use std::{fmt, mem};
 
 /// An append of a [`Shared`] client. Await it on any executor, or call [`wait`](Self::wait).
 ///
@@ -22,6 +22,8 @@ pub struct Append {
     pub(super) queue: Weak<Mutex<Queue>>,
     pub(super) id: Id,
     pub(super) had_no_room: bool,
+    /// It counts in [`Queue::late_count`].
+    pub(super) is_late: bool,
 }
 
 impl Append {
@@ -34,11 +36,13 @@ impl Append {
 impl Future for Append {
     type Output = Result<u64>;
 
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let polled = self.reply.poll_with(context, |outcome| outcome.clone());
         if let Poll::Ready(Err(_)) = polled {
             if let Some(queue) = self.queue.upgrade() {
-                lock(&queue).notice(self.id);
+                let mut queue = lock(&queue);
+                queue.notice(self.id);
+                queue.late_count -= u64::from(mem::take(&mut self.is_late));
             }
         }
         polled

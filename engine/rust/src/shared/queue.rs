@@ -156,6 +156,8 @@ pub struct Queue {
     pub unproven: Option<String>,
     /// Why it accepts nothing more.
     pub closed: Option<&'static str>,
+    /// Appends that it has refused since, and whose failure the program has not received.
+    pub late_count: u64,
     /// One for each call of `close()`, until the owner has set `end`.
     pub closers: Vec<Promise<()>>,
     /// The client that the owner has left, unless it has given up appends.
