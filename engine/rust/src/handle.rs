@@ -4,7 +4,7 @@ use crate::{sys, Error, Result};
 use std::ffi::{CStr, CString};
 use std::os::raw::c_int;
 use std::ptr::NonNull;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 /// The remedies in the messages of libthole, and their names in this crate.
@@ -21,7 +21,7 @@ const NAMES: [(&str, &str); 10] = [
     ("THOLE_REPEATS_ACCEPT", "Repeats::Accept"),
 ];
 
-/// Closes the client when its handle and all wakers are gone, so no wake comes too late.
+/// Closes the client when its handle is gone and no wake is in progress.
 struct Open(NonNull<sys::thole>);
 
 // SAFETY: a client is bound to no thread. Only the one `Handle` makes calls besides thole_wake().
@@ -35,12 +35,14 @@ impl Drop for Open {
     }
 }
 
-pub struct Waker(Arc<Open>);
+pub struct Waker(Weak<Open>);
 
 impl Waker {
     pub fn wake(&self) {
-        // SAFETY: any thread may wake an open client.
-        unsafe { sys::thole_wake(self.0 .0.as_ptr()) }
+        if let Some(open) = self.0.upgrade() {
+            // SAFETY: any thread may wake an open client.
+            unsafe { sys::thole_wake(open.0.as_ptr()) }
+        }
     }
 }
 
@@ -72,7 +74,7 @@ impl Handle {
     }
 
     pub fn waker(&self) -> Waker {
-        Waker(self.open.clone())
+        Waker(Arc::downgrade(&self.open))
     }
 
     pub fn error_text(&self) -> String {

@@ -14,7 +14,7 @@ pub use self::futures::{Append, Call};
 pub use self::lock::Lock;
 pub use self::records::Records;
 
-use self::flush::{new_caller, Callers, PANIC_LIMIT};
+use self::flush::{new_caller, Callers, Verdicts, PANIC_LIMIT};
 use self::promise::{block_on, lock, promise, Promise, Reply};
 use self::queue::{Appending, Id, Job, Payload, Queue, Task, CLOSED};
 use crate::client::CALLER;
@@ -258,13 +258,13 @@ impl fmt::Debug for Shared {
 
 impl Link {
     /// The owner gives up when all replies of this call are dropped.
-    fn close(&self) -> Reply<()> {
+    fn close(&self, callers: Callers) -> Reply<Verdicts> {
         let (promise, reply) = promise();
         let mut queue = lock(&self.queue);
         queue.closed.get_or_insert(CLOSED);
-        match queue.end {
-            Some(_) => promise.settle(Ok(())), // It has no waker yet.
-            None => queue.closers.push(promise),
+        match queue.end.clone() {
+            Some(end) => promise.settle(end), // It has no waker yet.
+            None => queue.closers.push((callers, promise)),
         }
         self.waker.wake();
         reply
@@ -278,7 +278,8 @@ impl Drop for Link {
         let is_other = |owner: &JoinHandle<()>| owner.thread().id() != thread::current().id();
         let owner = self.owner.take().filter(|one| was_open && is_other(one));
         if owner.is_some() && thread::panicking() {
-            let _ = block_on(self.close(), Some(PANIC_LIMIT)); // The panic is the failure.
+            let closed = self.close(Callers([CALLER; 2]));
+            let _ = block_on(closed, Some(PANIC_LIMIT)); // The panic is the failure.
         }
         self.waker.wake();
         if let Some(owner) = owner.filter(|_| !thread::panicking()) {

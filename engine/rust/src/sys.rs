@@ -52,6 +52,7 @@ header! {
     const EINPROGRESS: c_int = 115;
     const ECANCELED: c_int = 125;
 
+    const THOLE_ANY_CALLER: u64 = u64::MAX;
     const THOLE_ANY_OFFSET: u64 = u64::MAX;
     const THOLE_NO_OFFSET: u64 = u64::MAX;
     const THOLE_START: u64 = u64::MAX;

@@ -596,6 +596,24 @@ fn a_close_reports_an_unnoticed_append_after_the_close_of_another() -> thole::Re
 }
 
 #[test]
+fn a_close_frees_the_port_while_a_clone_lives() -> thole::Result<()> {
+    let node = Node::new();
+    let listener = UdpSocket::bind(&node.address).unwrap();
+    let log = node.client().share();
+    let connection = log.connect();
+    let (_, address) = listener.recv_from(&mut [0]).unwrap();
+    drop(connection);
+    UdpSocket::bind(address).unwrap_err();
+    log.close().wait()?;
+    // A child of another test has the socket until its exec.
+    assert!((0..100).any(|_| {
+        thread::sleep(MOMENT);
+        UdpSocket::bind(address).is_ok()
+    }));
+    Ok(())
+}
+
+#[test]
 fn the_health_of_a_shared_client_follows_an_outage() -> thole::Result<()> {
     let mut node = Node::new();
     let log = node.client().share();

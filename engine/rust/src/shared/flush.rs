@@ -8,8 +8,8 @@ use crate::{Client, Error, Result};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
 use std::time::Duration;
-use std::{mem, thread};
 
 /// The wait of a close during a panic. It stays below half a second also on a busy machine.
 pub const PANIC_LIMIT: Duration = Duration::from_millis(400);
@@ -95,21 +95,19 @@ impl Shared {
 
     /// Closes the client for all clones, whose further calls fail with `ESHUTDOWN`. It waits for the
     /// outcomes of earlier appends, releases the lock, and ends the reads. It fails like
-    /// [`flush`](Self::flush), and each clone can still call it to learn of its own losses.
+    /// [`flush`](Self::flush), and a call after the client has closed fails for the losses of any
+    /// clone.
     ///
     /// Dropping the future gives up: the appends without an outcome fail, and some are unknown.
     /// During a panic, [`wait`](Call::wait) gives up within half a second.
     pub fn close(&self) -> Call<()> {
-        let (log, callers, reply) = (self.alias(), Callers::of(self), self.link.close());
-        let was_late = lock(&self.link.queue).late_count > 0;
+        let reply = self.link.close(Callers::of(self));
+        let queue = lock(&self.link.queue);
+        let late = queue.refusal().filter(|_| queue.late_count > 0);
+        drop(queue);
         let mut call = Call::new(self, async move {
-            reply.await?;
-            let queue = &mut *lock(&log.link.queue);
-            let end = queue.end.as_ref().expect("the owner has ended");
-            let client = end.as_ref().map_err(Error::clone)?;
-            pass_news(client, mem::take(&mut queue.news));
-            result_of(&callers.judge(client, true))?;
-            queue.refusal().filter(|_| was_late).map_or(Ok(()), Err)
+            result_of(&reply.await?)?;
+            late.map_or(Ok(()), Err)
         });
         call.limit = thread::panicking().then_some(PANIC_LIMIT);
         call

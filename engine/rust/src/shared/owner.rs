@@ -1,7 +1,7 @@
 //! The thread that owns a shared client. It carries out the jobs in their order.
 
-use super::flush::pass_news;
-use super::promise::{lock, Promise, PANICKED};
+use super::flush::{pass_news, Callers};
+use super::promise::{lock, PANICKED};
 use super::queue::{Appending, Id, Job, Queue, CLOSED};
 use super::tasks::{ready, Tasks};
 use crate::error::Origin;
@@ -34,16 +34,22 @@ struct Owner<'client> {
     is_cut_off: bool,
 }
 
-/// It leaves the client in the queue, where each clone can get the verdict of its close.
+/// It takes the verdicts of all closes, and then closes the client.
 pub fn run(client: Client, queue: &Mutex<Queue>) {
     let end = catch_unwind(AssertUnwindSafe(|| Owner::new(&client, queue).run()));
     let end = end.unwrap_or_else(|_| Err(Error::unknown(PANICKED)));
     let mut queue = lock(queue);
     queue.unproven = client.end_unreported_repeats();
-    queue.end = Some(end.map(|()| client));
-    let closers = mem::take(&mut queue.closers);
+    pass_news(&client, mem::take(&mut queue.news));
+    let judge = |callers: Callers| end.clone().map(|()| callers.judge(&client, true));
+    queue.end = Some(judge(Callers([sys::THOLE_ANY_CALLER; 2])));
+    let closers = queue.closers.drain(..);
+    let results = Vec::from_iter(closers.map(|(callers, closer)| (closer, judge(callers))));
+    drop(client); // It does not wait, and no close may return before it.
     drop(queue);
-    closers.into_iter().for_each(|closer| closer.settle(Ok(())));
+    for (closer, result) in results {
+        closer.settle(result);
+    }
 }
 
 impl<'client> Owner<'client> {
@@ -68,8 +74,8 @@ impl<'client> Owner<'client> {
             self.tasks.waiting.append(&mut queue.tasks);
             let news = mem::take(&mut queue.news);
             let has_all_jobs = queue.closed.is_some() && queue.waiting.is_empty();
-            let gives_up =
-                !queue.closers.is_empty() && !queue.closers.iter().any(Promise::is_awaited);
+            let is_awaited = queue.closers.iter().any(|(_, closer)| closer.is_awaited());
+            let gives_up = !queue.closers.is_empty() && !is_awaited;
             drop(queue);
             pass_news(self.client, news);
             if !gives_up {

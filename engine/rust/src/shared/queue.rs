@@ -159,9 +159,9 @@ pub struct Queue {
     /// Appends that it has refused since, and whose failure the program has not received.
     pub late_count: u64,
     /// One for each call of `close()`, until the owner has set `end`.
-    pub closers: Vec<Promise<()>>,
-    /// The client that the owner has left, unless it has given up appends.
-    pub end: Option<Result<Client>>,
+    pub closers: Vec<(Callers, Promise<Verdicts>)>,
+    /// The result of a later close. It counts the losses of all callers, because the client is gone.
+    pub end: Option<Result<Verdicts>>,
 }
 
 impl Queue {
