@@ -361,7 +361,9 @@ final class Owner {
         long stopped = result == -Native.ESHUTDOWN || result == -Native.EIO ? stopReason() : 0;
         Reason reason = stopped != 0 ? Reason.ofNative(stopped) : Reason.ofErrno(-result);
         boolean hasOffset = reason == Reason.MOVED || reason == Reason.UNCONFIRMED;
-        Native.early(client, values);
+        if (hasOffset) {
+            Native.early(client, values);
+        }
         long detail = hasOffset ? values[5] : 0;
         return Outcome.of(new Failure(Failure.Kind.PLAIN, reason, text, 0, detail, stopped != 0));
     }
