@@ -12,7 +12,10 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import thole.Client;
 import thole.Range;
 import thole.Reason;
@@ -160,6 +163,78 @@ final class Callers extends Cases {
         }
         refused(Reason.CONDITION, () -> log.appendAt(EMPTY, 9, LONG));
         log.flush(Duration.ZERO);
+    }
+
+    public void aFutureThatSomethingElseCompletesReceivesNoFailure() throws Exception {
+        start();
+        Client log = connected(settings);
+        var timer = new CompletableFuture<Long>();
+        List<UnaryOperator<CompletableFuture<Long>>> overtaken = List.of(
+            future -> future.orTimeout(50, TimeUnit.MILLISECONDS),
+            future -> future.completeOnTimeout(0L, 50, TimeUnit.MILLISECONDS),
+            future -> future.copy().orTimeout(50, TimeUnit.MILLISECONDS).thenApply(one -> one),
+            future -> future.applyToEither(timer.orTimeout(50, TimeUnit.MILLISECONDS), one -> one));
+        for (var overtake : overtaken) {
+            for (boolean hasOwnStage : List.of(false, true)) {
+                tell("pause");
+                var sent = log.sendAt(EMPTY, 99, LONG);
+                var future = overtake.apply(hasOwnStage ? sent.whenComplete((one, e) -> {}) : sent);
+                future.handle((offset, error) -> 0).join();
+                tell("resume");
+                log.append(EMPTY, LONG); // Its outcome follows the refusal.
+                future.handle((offset, error) -> 0).join();
+                if (!hasOwnStage) {
+                    fails(Reason.CONDITION, () -> log.flush(LONG));
+                }
+                log.flush(LONG);
+            }
+        }
+    }
+
+    public void aTimerThatRacesWithAFailureHidesNoLoss() throws Exception {
+        start();
+        Client log = connected(settings);
+        for (int i = 0; i < 1000; i++) {
+            var sent = log.sendAt(EMPTY, 9, LONG);
+            var future = (i % 2 == 0 ? sent : sent.copy()).orTimeout(i, TimeUnit.MICROSECONDS);
+            var isLate = future.handle((offset, error) -> error instanceof TimeoutException);
+            try {
+                log.flush(LONG);
+                check(!isLate.join(), "the stage has got the refusal");
+            } catch (TholeException error) {
+                equal(error.reason(), Reason.CONDITION);
+            }
+        }
+    }
+
+    public void onlyAThreadThatStillWaitsSparesAnothersFlush() throws Exception {
+        start();
+        Client log = connected(settings);
+        List<Consumer<CompletableFuture<Long>>> waits = List.of(
+            future -> refused(Reason.CONDITION, future::join),
+            future -> refused(Reason.CONDITION, future.copy()::join),
+            future -> thrown(ExecutionException.class, future::get),
+            future -> thrown(ExecutionException.class, () -> future.get(1, TimeUnit.HOURS)));
+        for (var wait : waits) {
+            tell("pause");
+            var future = log.sendAt(EMPTY, 9, LONG);
+            var waiter = new FutureTask<>(() -> wait.accept(future), null);
+            var thread = new Thread(waiter);
+            thread.start();
+            eventually("it waits", () -> LockSupport.getBlocker(thread) != null);
+            thrown(TimeoutException.class, () -> future.get(1, TimeUnit.MILLISECONDS));
+            var resumed = inBackground(() -> tell("resume"));
+            log.flush(LONG);
+            resumed.get();
+            waiter.get();
+        }
+        tell("pause");
+        var future = log.sendAt(EMPTY, 9, LONG);
+        thrown(TimeoutException.class, () -> future.get(1, TimeUnit.MILLISECONDS));
+        Thread.currentThread().interrupt();
+        thrown(InterruptedException.class, future::get);
+        tell("resume");
+        fails(Reason.CONDITION, () -> log.flush(LONG));
     }
 
     public void aSendThatCancelHasMissedStillFailsTheFlush() throws Exception {

@@ -26,14 +26,13 @@ final class Append {
     long number; // How many appends the inbox has accepted before.
 
     volatile Failure givenUp;
-    volatile boolean hasFailed;
-    volatile boolean isSeen; // The program has received its failure, or is certain to.
 
     // Only the owner uses these.
     byte[] data;
     Append previous;
     Append next;
     boolean isSubmitted;
+    boolean isTracked; // libthole records its loss: it has the append, and no call to cancel it.
     boolean isAnswered;
     boolean isCancelled;
     long takenNs;

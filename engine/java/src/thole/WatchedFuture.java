@@ -1,5 +1,7 @@
 package thole;
 
+import java.util.Objects;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
@@ -14,51 +16,105 @@ import java.util.function.Function;
 /**
  * The future of a send, or of one of its stages. It notes whether the program receives the failure.
  * A stage such as thenAccept() does not: it only passes the failure on to its own future.
+ *
+ * <p>A flush may end before the futures are complete. So the monitor of the append decides between
+ * the failure and another result, such as that of a timer.
  */
 class WatchedFuture<T> extends CompletableFuture<T> {
-    final Owner owner;
-    final Append append;
+    private enum Fate { OPEN, FAILURE, OTHER }
 
-    WatchedFuture(Owner owner, Append append) {
-        this.owner = owner;
+    final Append append;
+    private final WatchedFuture<?> source; // null: this is the future of the send.
+    private Fate fate = Fate.OPEN;
+
+    WatchedFuture(Append append, WatchedFuture<?> source) {
         this.append = append;
+        this.source = source;
     }
 
-    /** Writer.answer() uses the two flags in the other order, so one of both tells libthole. */
+    /** Returns false if another result keeps the failure from this future. */
+    final boolean promiseFailure() {
+        for (WatchedFuture<?> one = this; one != null; one = one.source) {
+            if (one.isDone() ? !one.hasFailureOfSend() : one.fate == Fate.OTHER) {
+                return false;
+            }
+        }
+        for (WatchedFuture<?> one = this; one != null; one = one.source) {
+            one.fate = Fate.FAILURE;
+        }
+        return true;
+    }
+
+    private boolean hasFailureOfSend() {
+        try {
+            super.join();
+            return false;
+        } catch (CompletionException | CancellationException failure) {
+            return failure.getCause() == append.future.error();
+        }
+    }
+
+    final void deliver(T value) {
+        super.complete(value);
+    }
+
+    final void deliverFailure() {
+        TholeException error = append.future.error();
+        super.completeExceptionally(source == null ? error : new CompletionException(error));
+    }
+
+    /** Returns false if the failure was promised first. The future is then complete. */
+    private boolean unlessPromised(Runnable change) {
+        synchronized (append) {
+            if (fate != Fate.FAILURE) {
+                change.run();
+                return true;
+            }
+        }
+        deliverFailure();
+        return false;
+    }
+
+    private boolean overtake() {
+        return unlessPromised(() -> fate = Fate.OTHER);
+    }
+
+    /** orTimeout() and completeOnTimeout() add a stage of their own, which ignores failures. */
     private <S> S seeing(S stage) {
-        if (!isOfTimer(stage)) {
-            append.isSeen = true;
-            noteFailure();
+        if (stage != null && stage.getClass().getClassLoader() != null) {
+            append.future.watch(this);
         }
         return stage;
     }
 
-    /** orTimeout() and completeOnTimeout() add a stage of their own, which ignores failures. */
-    private static boolean isOfTimer(Object stage) {
-        return stage == null || stage.getClass().getClassLoader() == null;
-    }
-
-    private void noteFailure() {
-        if (append.hasFailed) {
-            append.isSeen = true;
-            owner.inbox.notice(append);
-        }
-    }
-
-    /** Each method that adds a stage calls this. */
+    /** Each method that adds a stage calls this. A long chain must not keep its old stages. */
     @Override
     public <U> CompletableFuture<U> newIncompleteFuture() {
-        return new WatchedFuture<>(owner, append);
+        AppendFuture send = append.future;
+        boolean isDecided = send.isSeen || (send.isDone() && !send.isCompletedExceptionally());
+        return isDecided ? new CompletableFuture<>() : new WatchedFuture<>(append, this);
+    }
+
+    @Override
+    public boolean complete(T value) {
+        return overtake() && super.complete(value);
+    }
+
+    @Override
+    public boolean completeExceptionally(Throwable error) {
+        Objects.requireNonNull(error, "error");
+        return overtake() && super.completeExceptionally(error);
+    }
+
+    @Override
+    public boolean cancel(boolean mayInterruptIfRunning) {
+        return overtake() && super.cancel(mayInterruptIfRunning);
     }
 
     @Override
     public T join() {
-        try {
-            return super.join();
-        } catch (CompletionException failure) {
-            noteFailure();
-            throw failure;
-        }
+        append.future.watch(this);
+        return super.join();
     }
 
     @Override
@@ -69,21 +125,26 @@ class WatchedFuture<T> extends CompletableFuture<T> {
     @Override
     public T get() throws InterruptedException, ExecutionException {
         try {
-            return super.get();
-        } catch (ExecutionException failure) {
-            noteFailure();
-            throw failure;
+            return get(Long.MAX_VALUE, TimeUnit.NANOSECONDS);
+        } catch (TimeoutException afterCenturies) {
+            throw new AssertionError(afterCenturies);
         }
     }
 
     @Override
     public T get(long timeout, TimeUnit unit)
         throws InterruptedException, ExecutionException, TimeoutException {
+        long timeoutNs = unit.toNanos(timeout);
+        append.future.watch(this);
         try {
-            return super.get(timeout, unit);
-        } catch (ExecutionException failure) {
-            noteFailure();
-            throw failure;
+            return timeoutNs == Long.MAX_VALUE ? super.get() : super.get(timeout, unit);
+        } catch (InterruptedException | TimeoutException early) {
+            if (unlessPromised(() -> append.future.watched.remove(this))) {
+                throw early;
+            } else if (early instanceof InterruptedException) {
+                Thread.currentThread().interrupt();
+            }
+            return super.get();
         }
     }
 

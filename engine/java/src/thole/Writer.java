@@ -128,10 +128,9 @@ final class Writer {
         append.isAnswered = true;
         awaitedCount--;
         if (outcome.failure() != null) {
-            append.hasFailed = true;
-            if (append.future == null || append.isSeen) {
+            if (append.future == null || append.future.noteFailure(outcome)) {
                 Native.notice(owner.client, append.tag());
-            } else {
+            } else if (!append.isTracked) {
                 owner.addLoss(append, outcome.failure());
             }
             owner.noteHealth();
@@ -173,6 +172,7 @@ final class Writer {
                 continue;
             }
             append.isSubmitted = true;
+            append.isTracked = true;
             pass(append);
             unsubmitted = append.next;
             if (append.isAnswered && withdraw(append)) { // It was given up with a number.
@@ -257,6 +257,7 @@ final class Writer {
     }
 
     private boolean withdraw(Append append) {
+        append.isTracked = false;
         return append.isSubmitted ? Native.cancel(owner.client, append.tag()) == REFUSED
             : !keepsNumbers;
     }
