@@ -40,8 +40,9 @@ type order struct {
 }
 
 type entry struct {
-	id   string
-	time time.Time
+	id     string
+	number uint64
+	time   time.Time
 }
 
 type sequencer struct {
@@ -58,9 +59,11 @@ type sequencer struct {
 // apply adds the record at s.next, and forgets the ids that have left the window.
 func (s *sequencer) apply(record []byte, at time.Time) {
 	id, _, _ := strings.Cut(string(record), " ")
-	s.numbers[id], s.entries = s.next, append(s.entries, entry{id, at})
+	s.numbers[id], s.entries = s.next, append(s.entries, entry{id, s.next, at})
 	for s.next++; at.Sub(s.entries[0].time) > window; s.entries = s.entries[1:] {
-		delete(s.numbers, s.entries[0].id)
+		if old := s.entries[0]; s.numbers[old.id] == old.number { // Else the id was used again.
+			delete(s.numbers, old.id)
+		}
 	}
 }
 
@@ -109,6 +112,9 @@ func (s *sequencer) run(ctx context.Context) error {
 func (s *sequencer) hold(ctx context.Context, lock *thole.Lock) error {
 	// The lock has fenced all earlier holders, so this read decides their unknown outcomes.
 	err := s.catchUp(ctx)
+	for len(s.orders) > 0 {
+		<-s.orders // An earlier tenure has left it, and its id may have left the window since.
+	}
 	s.isHolder.Store(err == nil)
 	defer s.isHolder.Store(false)
 	for err == nil {

@@ -15,6 +15,53 @@ from harness.languages import ENGINE, Language
 from harness.library import thole
 
 SENDERS = 8
+WINDOW_TESTS = """
+package main
+
+import (
+    "context"
+    "os"
+    "runtime"
+    "testing"
+    "time"
+
+    "thole.example/thole"
+)
+
+func TestAnEvictionKeepsALaterNumberOfTheSameId(t *testing.T) {
+    s := &sequencer{numbers: map[string]uint64{}}
+    start := time.Now()
+    s.apply([]byte("a oars"), start)
+    s.apply([]byte("a oars"), start.Add(2*window))
+    if s.numbers["a"] != 1 {
+        t.Fatal(s.numbers)
+    }
+    s.apply([]byte("b oars"), start.Add(4*window))
+    if len(s.numbers) != 1 {
+        t.Fatal(s.numbers)
+    }
+}
+
+func TestATenureAppendsNoOrderOfAnEarlierOne(t *testing.T) {
+    client, err := thole.Open(thole.Settings{Config: os.Getenv("CONFIG")})
+    if err != nil {
+        t.Fatal(err)
+    }
+    s := &sequencer{client: client, orders: make(chan order, batchMax)}
+    s.numbers = map[string]uint64{}
+    old := order{"old", "old oars", make(chan uint64, 1)}
+    s.orders <- old
+    go func() { panic(s.run(context.Background())) }()
+    for !s.isHolder.Load() {
+        runtime.Gosched()
+    }
+    fresh := order{"new", "new oars", make(chan uint64, 1)}
+    s.orders <- fresh
+    if <-fresh.number; len(old.number) > 0 {
+        t.Fatal(<-old.number)
+    }
+}
+"""
 
 
 def post(address, name, text="oars"):
@@ -83,6 +130,12 @@ class Sequencer(Language):
             node.resume()
         self.holder()
 
+    def assert_no_order_returns_after_the_window(self):
+        """A test of its own would compile Go's library again."""
+        Path(self.path("window_test.go")).write_text(WINDOW_TESTS)
+        self.env["CONFIG"] = str(self.made.path)
+        self.shell("go test -vet=off -timeout 1m sequencer.go window_test.go")
+
     def test_each_order_gets_one_number_across_takeovers(self):
         for _ in range(2):
             self.start_copy()
@@ -108,6 +161,8 @@ class Sequencer(Language):
             stored = [record.data.decode().split()[0] for record in log.read()]
         self.assertEqual(len(stored), len(set(stored)))
         self.assertEqual([one for one in self.answers if stored[one[1]] != one[0]], [])
+        self.copies[address].kill()
+        self.assert_no_order_returns_after_the_window()
 
 
 if __name__ == "__main__":
