@@ -99,9 +99,10 @@ class AsyncClient:
             raise
         finally:
             connection = self._close_now(task, cause)
-        if cause is not None or connection is None:
+        if connection is None:
             return 0
-        return connection.report(_callers(connection, task), check)
+        callers = _callers(connection, task)
+        return connection.report(callers, check) if cause is None else callers[0].loss_count()
 
     def _close_now(self, task: object, cause: Optional[BaseException]) -> Optional[Connection]:
         driver = self._driver if self._driver and self._driver.is_closed else self._get_driver()
@@ -180,10 +181,13 @@ class AsyncClient:
             await asyncio.sleep(0)
             raise
 
-    @yields_on_error
     async def _append(self, tenure: int, convert: Callable[[Any], Payload], data: object,
                       expect: Optional[int]) -> Optional[int]:
-        entry = self._queue(tenure, convert(data), expect)
+        try:  # As @yields_on_error. In a burst each further coroutine slows the garbage collector.
+            entry = self._queue(tenure, convert(data), expect)
+        except Error:
+            await asyncio.sleep(0)
+            raise
         try:
             return await entry.waiter
         except asyncio.CancelledError:
@@ -195,28 +199,20 @@ class AsyncClient:
         no outcome. Cancelling the future does not withdraw the record."""
         return self._submit(self._tenure, bytes_of, data, expect, calling_task())
 
-    async def append(self, data: Data, expect: Optional[int] = None) -> Optional[int]:
+    def append(self, data: Data,
+               expect: Optional[int] = None) -> Coroutine[Any, Any, Optional[int]]:
         """Append a record and return its offset. A cancelled append may still be committed."""
-        try:
-            entry = self._queue(self._tenure, bytes_of(data), expect)
-        except Error:
-            await asyncio.sleep(0)
-            raise
-        try:  # As _append(). In a burst each further coroutine slows the garbage collector.
-            return await entry.waiter
-        except asyncio.CancelledError:
-            self._withdraw(entry)
-            raise
+        return self._append(self._tenure, bytes_of, data, expect)
 
     def submit_batch(self, records: Iterable[Data],
                      expect: Optional[int] = None) -> Coroutine[Any, Any, OffsetFuture]:
         """Like submit(), for records that are committed together, or not at all."""
         return self._submit(self._tenure, batch_of, records, expect, calling_task())
 
-    async def append_batch(self, records: Iterable[Data],
-                           expect: Optional[int] = None) -> Optional[int]:
+    def append_batch(self, records: Iterable[Data],
+                     expect: Optional[int] = None) -> Coroutine[Any, Any, Optional[int]]:
         """Append a batch and return the offset of its first record."""
-        return await self._append(self._tenure, batch_of, records, expect)
+        return self._append(self._tenure, batch_of, records, expect)
 
     @property
     def pending(self) -> int:

@@ -114,6 +114,8 @@ class Lock:
         release has failed too, it raises that error, with the failed append as its `__cause__`."""
         client, failure = self._client, None
         try:
+            if self._tenure != client._tenure:
+                raise Error(errno.ENOLCK, "this lock has ended, and the client has a later one")
             client.unlock(None if value is None else GIVE_UP_S)
         except Error as error:
             failure = error
@@ -222,7 +224,7 @@ class Client:
             with connection.exclusive():
                 self._waiting.notify()
                 connection.close_for(callers, cause)
-        return 0 if cause is not None else connection.report(callers, check)
+        return connection.report(callers, check) if cause is None else callers[0].loss_count()
 
     def _get_caller(self) -> Caller:
         caller = self._local.caller = self._connection.caller_of(threading.current_thread())

@@ -24,7 +24,7 @@ from typing import Any, Callable, Dict, List, Optional, Sequence, Set, Tuple, Ty
 from . import _native
 from ._arguments import Limit, number_of, text_of
 from ._native import Part, as_size, as_tag, bare_append, bare_set_caller, blocking, library
-from ._outcomes import (Caller, Cause, Outcome, Verdict, fail_program, find_verdict,
+from ._outcomes import (Caller, Cause, Outcome, Verdict, ends_well, fail_program, find_verdict,
                         with_python_names)
 from ._settings import Key, Settings
 from ._values import (ANY_OFFSET, FORGOTTEN, NO_OFFSET, OUTCOMES, REASONS, Error, Health,
@@ -221,8 +221,8 @@ class Connection:
             verdict = find_verdict(self._handle, caller, is_closing)
             if verdict is not None:
                 caller.verdict = verdict
-                callers[0].verdict = callers[0].verdict or verdict
                 self.call_held(library.thole_release_losses, caller.number, verdict.mark)
+            callers[0].verdict = callers[0].verdict or caller.verdict
 
     def report(self, callers: Sequence[Caller], check: bool) -> int:
         """The end of a flush or a close. No function may run between this one and the program: an
@@ -234,7 +234,7 @@ class Connection:
             return 0
         is_lasting = verdict.is_lasting()
         self._handle.has_told |= is_lasting
-        callers[0].verdict = None
+        callers[0].verdict = callers[-1].verdict = None
         if check or is_lasting:
             raise verdict.error
         return verdict.loss_count
@@ -261,7 +261,7 @@ class Connection:
         verdict = callers[0].verdict
         if verdict is None or cause is None or (verdict.is_lasting() and self._handle.has_told):
             return
-        if isinstance(cause, SystemExit) and not cause.code:
+        if ends_well(cause):
             fail_program(verdict.error)
         elif verdict.kind != _native.LOSS_REPEATS:  # The next run repeats those again.
             with contextlib.suppress(Unnoticed):  # A filter can make it an exception.

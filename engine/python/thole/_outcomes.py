@@ -58,6 +58,9 @@ class Caller:
         # libthole has released it, but the program has not got it yet.
         self.verdict: Optional[Verdict] = None
 
+    def loss_count(self) -> int:
+        return 0 if self.verdict is None else self.verdict.loss_count
+
 
 def find_verdict(handle: _native.Handle, caller: Caller, is_closing: bool) -> Optional[Verdict]:
     """It changes no loss."""
@@ -71,6 +74,14 @@ def find_verdict(handle: _native.Handle, caller: Caller, is_closing: bool) -> Op
     cause = Cause(OUTCOMES[loss.outcome], REASONS[loss.reason], loss.detail, loss.sequence, text)
     return Verdict(Unconfirmed(*cause) if loss.kind == _native.LOSS_EARLY else cause.error(),
                    loss.count, loss.kind, loss.mark)
+
+
+def ends_well(cause: Optional[BaseException]) -> bool:
+    """Whether the program can exit with 0 after this exception, without having caught it.
+    asyncio.run() answers sys.exit() by cancelling its tasks."""
+    while cause is not None and not isinstance(cause, (SystemExit, GeneratorExit, Exception)):
+        cause = cause.__context__
+    return isinstance(cause, GeneratorExit) or (isinstance(cause, SystemExit) and not cause.code)
 
 
 def fail_program(error: NotCommitted) -> None:

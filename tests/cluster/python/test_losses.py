@@ -96,6 +96,27 @@ class Closes(OneNode):
             with self.assertRaises(thole.Refused):
                 await asyncio.wait_for(ending(), FOREVER_S)
 
+    @on_a_loop
+    async def test_wait_for_reports_a_loss_once_and_also_after_the_close_of_another_task(self):
+        async def close_elsewhere():
+            return await log.close(check=False)
+        log = thole.AsyncClient(self.made.path)
+        await log.submit(b"x", WRONG)
+        self.assertEqual(await asyncio.wait_for(log.flush(check=False), FOREVER_S), 1)
+        self.assertEqual(await log.flush(check=False), 0)
+        await log.submit(b"x", WRONG)
+        self.assertEqual(await asyncio.create_task(close_elsewhere()), 1)
+        self.assertEqual(await asyncio.wait_for(log.close(check=False), FOREVER_S), 1)
+
+    def test_a_close_within_a_handler_counts_its_losses(self):
+        log = thole.Client(self.made.path)
+        log.submit(b"x", WRONG)
+        try:
+            raise KeyError
+        except KeyError:
+            with self.assertWarns(thole.Unnoticed):
+                self.assertEqual(log.close(check=False), 1)
+
 
 class Programs(OneNode):
     def run_program(self, text):
@@ -115,6 +136,18 @@ class Programs(OneNode):
             done = self.run_program(program % None)
             self.assertEqual((done.returncode, done.stderr), (0, ""))
         self.assertEqual(self.made.read(), [b"x"] * 3)
+
+    def test_an_exception_that_ends_well_does_not_hide_a_loss(self):
+        for program in (
+                "def write():\n    with thole.Client(path) as log:\n"
+                f"        yield log.submit(b'x', {WRONG})\n"
+                "writer = write(); next(writer); writer.close()",
+                "async def write():\n    async with thole.AsyncClient(path) as log:\n"
+                f"        await log.submit(b'x', {WRONG})\n"
+                "        asyncio.get_running_loop().call_soon(sys.exit, 0)\n"
+                "        await asyncio.Future()\n"
+                "asyncio.run(write())"):
+            self.assert_exit(self.run_program(program), 1, "exit with 1")
 
     def test_a_dropped_client_with_a_loss_fails_the_program(self):
         self.assert_exit(self.run_program(
@@ -164,6 +197,22 @@ class Locks(OneNode):
                     self.assertEqual(caught.exception.errno, errno.ENOLCK)
                 self.assertEqual(await new.append_batch([b"a"]), 0)
                 self.assertEqual(await (await new.submit_batch([b"b"])), 1)
+
+    def test_the_block_of_an_old_tenure_does_not_release_the_next_one(self):
+        log = self.client()
+        with self.assertRaises(thole.Error) as caught, log.lock("job", lease=FOREVER_S):
+            log.unlock()
+            new = log.lock("job", lease=FOREVER_S)
+        self.assertEqual((caught.exception.errno, new.append(b"x")), (errno.ENOLCK, 0))
+
+    @on_a_loop
+    async def test_an_append_of_asyncio_belongs_to_the_tenure_of_its_call(self):
+        async with thole.AsyncClient(self.made.path) as log:
+            async with log.lock("job"):
+                calls = [log.append(b"x"), log.append_batch([b"x"])]
+            async with log.lock("job"):
+                errors = await asyncio.gather(*calls, return_exceptions=True)
+        self.assertEqual([getattr(error, "errno", 0) for error in errors], [errno.ENOLCK] * 2)
 
     def test_the_block_of_a_lost_lock_names_its_loss_as_the_cause(self):
         log = self.client()
