@@ -2,6 +2,7 @@
  * clock. */
 #include "engine/base/clock.h"
 #include "engine/client/thole_internal.h"
+#include "engine/wire/seal_frames.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
@@ -18,6 +19,7 @@ static struct fixture {
     /* Sets of nodes, with the bit 0 for node 1. */
     uint32_t hidden; /* The client does not reach these, ... */
     uint32_t apart;  /* ... and no node reaches these. */
+    bool loses_claims;
 } f;
 
 int virtual_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_gettime");
@@ -38,8 +40,11 @@ static uint32_t bit_of(struct nic_address address)
     return 1u << port;
 }
 
-static bool lose(void *, struct nic_address from, struct nic_address to, const uint8_t *)
+static bool lose(void *, struct nic_address from, struct nic_address to, const uint8_t *data)
 {
+    if (f.loses_claims && data[offsetof(struct prefix_layout, kind)] == WIRE_MEMBERS_REPLY) {
+        return true;
+    }
     const uint32_t ends = bit_of(from) | bit_of(to);
     return (ends & (ends > ALL_NODES ? f.hidden : f.apart)) != 0;
 }
@@ -266,6 +271,24 @@ static void writer_is_cut_off_from_a_leader_that_only_its_followers_reach(void *
     heal();
 }
 
+static void reply_of_a_leader_ends_the_cut_without_its_claim(void **)
+{
+    commit(1);
+    f.apart = ALL_NODES;
+    run_nodes(NOTICE_NS);
+    assert_int_equal(thole_append(f.client, "x", 1, 0), 0);
+    become_cut_off();
+    f.apart = 0;
+    f.loses_claims = true;
+    for (uint32_t i = 0; i < NOTICE_NS / STEP_NS && thole_pending(f.client) > 0; i++) {
+        (void)poll_for(STEP_NS, STEP_NS);
+    }
+    assert_int_equal(thole_pending(f.client), 0);
+    assert_int_equal(thole_append(f.client, "x", 1, 0), 0);
+    assert_false(health().is_cut_off);
+    assert_int_equal(health().leader, leader_id());
+}
+
 static void election_cuts_no_client_off(void **)
 {
     (void)open_tail((struct thole_range){0});
@@ -410,6 +433,8 @@ int main(void)
                                         close_world),
         cmocka_unit_test_setup_teardown(
             writer_is_cut_off_from_a_leader_that_only_its_followers_reach, open_world, close_world),
+        cmocka_unit_test_setup_teardown(reply_of_a_leader_ends_the_cut_without_its_claim,
+                                        open_world, close_world),
         cmocka_unit_test_setup_teardown(election_cuts_no_client_off, open_world, close_world),
         cmocka_unit_test_setup_teardown(leader_is_the_node_that_has_just_committed, open_world,
                                         close_world),
