@@ -140,7 +140,8 @@ static void check_lock_result(struct library *library, int result, bool has_time
                              ? writer_state(library->program->writing.writer) == WRITER_UNCONFIRMED
                              : has_common_cause(library, result);
     if (!is_true) {
-        sim_violation(library->sim, "the library's lock has the result %d without a cause", result);
+        sim_violation(library->sim, "the library's lock has the result %d without a cause: %s",
+                      result, thole_error_text(library->client));
     }
     library->sim->totals->covers.library_locks_refused += result == -EAGAIN;
 }
