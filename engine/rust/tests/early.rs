@@ -1,7 +1,7 @@
 //! Early acknowledgements from two real nodes whose disks the test holds.
 
 use std::os::unix::fs::FileExt;
-use std::process::{self, Child, Command, Stdio};
+use std::process::{self, Child, Command};
 use std::{env, fs, path::PathBuf, time::Duration};
 use thole::{Ack, Client, Reason, Settings};
 
@@ -30,8 +30,6 @@ impl Pair {
                 .args(["--pdeathsig", "KILL", &env::var("THOLE").expect("THOLE")])
                 .args(words.split(' '))
                 .current_dir(&folder)
-                .stdout(Stdio::null())
-                .stderr(Stdio::null())
                 .spawn()
                 .unwrap()
         };

@@ -23,10 +23,14 @@ bool first_keys_is_on_loopback(const struct config *file)
     return true;
 }
 
-/* With `durability = memory` a node has no log, so only its mark shows that the cluster exists. */
-static bool runs_here(const struct config *file, uint32_t node_index)
+/* With `durability = memory` a node has no log, so only its mark shows that the cluster exists.
+ * Otherwise a mark is that of another cluster, with the same id and port at another address. */
+static bool runs_in_memory(const struct config *file, uint32_t node_index)
 {
     static struct config group; /* Large. */
+    if (file->durability != CONFIG_MEMORY) {
+        return false;
+    }
     for (uint32_t number = 0; number < file->group_count; number++) {
         config_group(file, number, &group);
         if (node_mark_exists(NODE_MARK_RUNNING, &group, &group.nodes[node_index])) {
@@ -39,7 +43,7 @@ static bool runs_here(const struct config *file, uint32_t node_index)
 static bool is_new(const struct config *file)
 {
     for (uint32_t i = 0; i < file->node_count; i++) {
-        if (group_logs_has_any(file->nodes[i].data) || runs_here(file, i)) {
+        if (group_logs_has_any(file->nodes[i].data) || runs_in_memory(file, i)) {
             return false;
         }
     }

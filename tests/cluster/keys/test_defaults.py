@@ -133,6 +133,12 @@ class New(Case):
         self.assertEqual(self.judge(made), "error")
         self.assert_no_start(made)
 
+    def test_a_format_creates_it_beside_a_cluster_with_the_same_id_and_port(self) -> None:
+        other, made = self.healthy(count=1)[0], self.unprepared(1)
+        edit(made, made[1].address, other[1].address.replace("127.0.0.1", "127.0.0.2"))
+        self.assert_exit(thole("format", "-c", made.path, "--node", "1"), 0, made.keys_path)
+        self.assertTrue(os.path.exists(made.keys_path))
+
     def test_a_format_goes_on_if_it_cannot_write_beside_the_configuration(self) -> None:
         made = self.unprepared(1)
         self.share(made)
