@@ -191,6 +191,19 @@ final class Callers extends Cases {
         }
     }
 
+    public void aRivalThatWinsAfterTheOutcomeHidesNoLoss() throws Exception {
+        start();
+        Client log = connected(settings.session("s"));
+        open(settings.session("s")).connect(LONG);
+        tell("pause");
+        var rival = log.send(EMPTY, LONG).handle((offset, error) -> 0L);
+        var either = log.send(EMPTY, LONG).applyToEither(rival, one -> one);
+        var isStored = either.handle((offset, error) -> error == null);
+        tell("resume");
+        fails(Reason.FENCED, () -> log.flush(LONG));
+        check(isStored.join(), "the rival has won");
+    }
+
     public void aTimerThatRacesWithAFailureHidesNoLoss() throws Exception {
         start();
         Client log = connected(settings);

@@ -11,7 +11,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * The future of a send, or of one of its stages. It notes whether the program receives the failure.
@@ -79,6 +81,14 @@ class WatchedFuture<T> extends CompletableFuture<T> {
         return unlessPromised(() -> fate = Fate.OTHER);
     }
 
+    /** A rival may complete this stage at any time, so no failure is promised to it. */
+    private static <U> CompletableFuture<U> contested(CompletableFuture<U> stage) {
+        if (stage instanceof WatchedFuture<U> watched) {
+            watched.overtake();
+        }
+        return stage;
+    }
+
     /** orTimeout() and completeOnTimeout() add a stage of their own, which ignores failures. */
     private <S> S seeing(S stage) {
         if (stage != null && stage.getClass().getClassLoader() != null) {
@@ -109,6 +119,11 @@ class WatchedFuture<T> extends CompletableFuture<T> {
     @Override
     public boolean cancel(boolean mayInterruptIfRunning) {
         return overtake() && super.cancel(mayInterruptIfRunning);
+    }
+
+    @Override
+    public CompletableFuture<T> completeAsync(Supplier<? extends T> supplier, Executor executor) {
+        return overtake() ? super.completeAsync(supplier, executor) : this;
     }
 
     @Override
@@ -213,5 +228,57 @@ class WatchedFuture<T> extends CompletableFuture<T> {
     public CompletableFuture<T> exceptionallyComposeAsync(
         Function<Throwable, ? extends CompletionStage<T>> stage, Executor executor) {
         return super.exceptionallyComposeAsync(seeing(stage), executor);
+    }
+
+    @Override
+    public <U> CompletableFuture<U> applyToEither(
+        CompletionStage<? extends T> other, Function<? super T, U> stage) {
+        return contested(super.applyToEither(other, stage));
+    }
+
+    @Override
+    public <U> CompletableFuture<U> applyToEitherAsync(
+        CompletionStage<? extends T> other, Function<? super T, U> stage) {
+        return contested(super.applyToEitherAsync(other, stage));
+    }
+
+    @Override
+    public <U> CompletableFuture<U> applyToEitherAsync(
+        CompletionStage<? extends T> other, Function<? super T, U> stage, Executor executor) {
+        return contested(super.applyToEitherAsync(other, stage, executor));
+    }
+
+    @Override
+    public CompletableFuture<Void> acceptEither(
+        CompletionStage<? extends T> other, Consumer<? super T> stage) {
+        return contested(super.acceptEither(other, stage));
+    }
+
+    @Override
+    public CompletableFuture<Void> acceptEitherAsync(
+        CompletionStage<? extends T> other, Consumer<? super T> stage) {
+        return contested(super.acceptEitherAsync(other, stage));
+    }
+
+    @Override
+    public CompletableFuture<Void> acceptEitherAsync(
+        CompletionStage<? extends T> other, Consumer<? super T> stage, Executor executor) {
+        return contested(super.acceptEitherAsync(other, stage, executor));
+    }
+
+    @Override
+    public CompletableFuture<Void> runAfterEither(CompletionStage<?> other, Runnable stage) {
+        return contested(super.runAfterEither(other, stage));
+    }
+
+    @Override
+    public CompletableFuture<Void> runAfterEitherAsync(CompletionStage<?> other, Runnable stage) {
+        return contested(super.runAfterEitherAsync(other, stage));
+    }
+
+    @Override
+    public CompletableFuture<Void> runAfterEitherAsync(
+        CompletionStage<?> other, Runnable stage, Executor executor) {
+        return contested(super.runAfterEitherAsync(other, stage, executor));
     }
 }
