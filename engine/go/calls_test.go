@@ -265,14 +265,17 @@ func TestNoKeyAppearsWhenAProgramPrints(t *testing.T) {
 		settings, &settings, []thole.Settings{settings}, struct{ Log thole.Settings }{settings},
 		log, *log,
 	} {
-		text := string(must(json.Marshal(value)))
-		text += fmt.Sprintf("%[1]v %+[1]v %#[1]v %[2]s %[2]q %[2]d", value, settings)
+		text := fmt.Sprintf("%[1]v %+[1]v %#[1]v %[2]s %[2]q %[2]d", value, settings)
 		c.equal([]any{text, strings.Contains(text, secret)}, []any{text, false})
 	}
 	c.equal(strings.Contains(fmt.Sprintf("%+v", settings), "Addresses:[127.0.0.1"), true)
-	var loaded thole.Settings
-	c.ok(json.Unmarshal(must(json.Marshal(map[string]string{"Key": settings.Key})), &loaded))
-	c.equal(loaded.Key, settings.Key)
+	type service struct {
+		thole.Settings
+		Port int
+	}
+	var loaded service
+	c.ok(json.Unmarshal(must(json.Marshal(service{settings, 80})), &loaded))
+	c.equal([]any{loaded.Key, loaded.Port}, []any{settings.Key, 80})
 }
 
 func TestKeysAndGroups(t *testing.T) {

@@ -7,7 +7,6 @@ package thole
 import "C"
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"syscall"
@@ -103,8 +102,8 @@ func (s Settings) withoutKey() printedSettings {
 	return printedSettings(s)
 }
 
-// Format hides the key from the packages fmt, log and log/slog. They call no method of an
-// unexported field, so do not print a struct that keeps its Settings in one.
+// Format hides the key from the packages fmt and log. They call no method of an unexported field,
+// so do not print a struct that keeps its Settings in one. Encoders, as for JSON, store the key.
 func (s Settings) Format(state fmt.State, _ rune) {
 	format := "%v"
 	if state.Flag('#') {
@@ -114,9 +113,6 @@ func (s Settings) Format(state fmt.State, _ rune) {
 	}
 	fmt.Fprintf(state, format, s.withoutKey())
 }
-
-// MarshalJSON hides the key.
-func (s Settings) MarshalJSON() ([]byte, error) { return json.Marshal(s.withoutKey()) }
 
 // GroupOfKey returns the group of a record's key among groupCount groups. Every language and the
 // command `thole append --group-by` get the same result.
