@@ -141,14 +141,16 @@ copy_range(struct thole *client, const struct thole_range *given, struct thole_r
     return 0;
 }
 
-/* A program that sets only `last` or since_ns leaves 0 in `from`, and does not mean that offset. No
- * record precedes the start of the log. */
+/* A program that sets only `last` or since_ns leaves 0 in `from`, and does not mean that offset. */
 static uint64_t find_origin(const struct thole_range *range)
 {
-    if (range->last != 0 && (range->from == 0 || range->from == THOLE_START)) {
+    if (range->from != 0) {
+        return range->from;
+    }
+    if (range->last != 0) {
         return THOLE_END;
     }
-    return range->since_ns != 0 && range->from == 0 ? THOLE_START : range->from;
+    return range->since_ns != 0 ? THOLE_START : 0;
 }
 
 int thole_reader_open(struct thole *client,

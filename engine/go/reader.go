@@ -25,7 +25,7 @@ const (
 // Range says what to read. Its zero value reads from offset 0 to the present end of the log.
 // A read has every record that was acknowledged to any client before it began.
 type Range struct {
-	// From is an offset, Start or End. With Last, 0 and Start mean End. With Since, 0 means Start.
+	// From is an offset, Start or End. With Last, 0 means End. With only Since, it means Start.
 	From uint64
 
 	// Last begins so many records before From, but not before the start of the log.

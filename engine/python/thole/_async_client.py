@@ -22,7 +22,7 @@ from ._reader import Reader, period_start, range_of
 from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request, trim_verb
 from ._settings import ConfigPath, Key, Settings, hidden
 from ._times import Time, nanoseconds, tail_length
-from ._values import END, START, Error, Health, Session, Status, WrongLoop, closed_error
+from ._values import END, Error, Health, Session, Status, WrongLoop, closed_error
 
 
 def _callers(connection: Connection, task: object) -> List[Caller]:
@@ -363,10 +363,11 @@ class AsyncClient:
 
     # ---- Reads and requests ----
 
-    def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
-             node: int = 0, since: Optional[Time] = None, until: Optional[Time] = None,
-             previous: int = 0, stale: bool = False, accept_trimmed: bool = False,
-             linearizable: Optional[bool] = None, timeout: Optional[float] = None) -> AsyncRecords:
+    def read(self, start: Optional[int] = None, count: int = 0, *, last: int = 0,
+             follow: bool = False, node: int = 0, since: Optional[Time] = None,
+             until: Optional[Time] = None, previous: int = 0, stale: bool = False,
+             accept_trimmed: bool = False, linearizable: Optional[bool] = None,
+             timeout: Optional[float] = None) -> AsyncRecords:
         """Returns an iterator of committed records for `async for`."""
         return AsyncRecords(self._get_driver, Reader(
             range_of(start, count, last, follow=follow, node=node, since=since, until=until,

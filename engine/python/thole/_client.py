@@ -21,7 +21,7 @@ from ._reads import Latest, Queues, Records
 from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request, trim_verb
 from ._settings import ConfigPath, GroupOfKey, Key, Settings, hidden
 from ._times import Time, nanoseconds, tail_length
-from ._values import (END, GROUPS_MAX, START, Abandoned, Error, Health, InvalidValue, Session,
+from ._values import (END, GROUPS_MAX, Abandoned, Error, Health, InvalidValue, Session,
                       Status, Unknown)
 from ._waiting import WAIT_MS, Waiting, yield_to_greenlets
 
@@ -455,15 +455,16 @@ class Client:
 
     # ---- Reads ----
 
-    def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
-             node: int = 0, since: Optional[Time] = None, until: Optional[Time] = None,
-             timeout: Optional[float] = None, previous: int = 0, stale: bool = False,
-             accept_trimmed: bool = False, linearizable: Optional[bool] = None) -> Records:
+    def read(self, start: Optional[int] = None, count: int = 0, *, last: int = 0,
+             follow: bool = False, node: int = 0, since: Optional[Time] = None,
+             until: Optional[Time] = None, timeout: Optional[float] = None, previous: int = 0,
+             stale: bool = False, accept_trimmed: bool = False,
+             linearizable: Optional[bool] = None) -> Records:
         """Returns an iterator of committed records, in order, each once. It starts at `start`, or
-        `last` records before that; `last` alone counts from the end. It ends after `count` records
-        or at the committed end. With `follow` it waits there for further records. The read begins
-        with the first next() or bounds() of the iterator. `timeout` limits each wait. Its error is
-        an Unavailable if the client has no working leader.
+        `last` records before that. The default is START, or END with `last`. It ends after `count`
+        records or at the committed end. With `follow` it waits there for further records. The read
+        begins with the first next() or bounds() of the iterator. `timeout` limits each wait. Its
+        error is an Unavailable if the client has no working leader.
 
         The read has every record that was acknowledged before it began; `linearizable` only names
         that default. With `stale` it has what one node has, and needs no leader.

@@ -30,10 +30,12 @@ _ITEM_BYTES = ctypes.sizeof(_native.Item)
 _set_attributes = vars(Record)["__dict__"].__set__
 
 
-def range_of(start: int, count: int, last: int, *, follow: bool, node: int, since: Optional[Time],
-             until: Optional[Time], stale: bool, accept_trimmed: bool,
+def range_of(start: Optional[int], count: int, last: int, *, follow: bool, node: int,
+             since: Optional[Time], until: Optional[Time], stale: bool, accept_trimmed: bool,
              linearizable: Optional[bool]) -> _native.Range:
-    if isinstance(start, int) and start < 0:
+    if start is None:
+        start = END if last else START
+    elif isinstance(start, int) and start < 0:
         raise InvalidValue(errno.EINVAL, f"there is no offset {start}: count from the end with "
                            f"read(END, last={-start})")
     since_ns = 0 if since is None else nanoseconds(since)

@@ -228,8 +228,9 @@ class ObviousPrograms(OneNode):
     def test_last_alone_counts_from_the_end(self):
         log = self.client()
         log.append_batch([b"x"] * 5)
-        self.assertEqual([[record.offset for record in records]
-                          for records in (log.read(last=2), log.read(0, 1, last=2))], [[3, 4], [0]])
+        self.assertEqual([record.offset for record in log.read(last=2)], [3, 4])
+        for saved in 0, thole.START:
+            self.assertEqual([record.offset for record in log.read(saved, 1, last=2)], [0])
 
     def test_health_does_not_wait_for_a_thread_that_waits_in_libthole(self):
         def poll(*arguments):

@@ -235,13 +235,14 @@ static void range_with_only_last_or_since_means_the_same_after_a_trim(void **)
     pass(NS_PER_SEC);
     const uint64_t since_ns = wall_ns() - NS_PER_SEC / 2;
     append(5, 1);
-    for (uint32_t i = 0; i < 2; i++) {
+    for (uint64_t i = 0, start = 0; i < 2; i++) {
         expect_read((struct thole_range){.last = 3}, 3, 0);
-        expect_read((struct thole_range){.from = THOLE_START, .last = 3}, 3, 0);
+        expect_read((struct thole_range){.from = THOLE_START, .last = 3}, count + 5 - start, 0);
         expect_read((struct thole_range){.from = count + 4, .last = 3}, 4, 0);
         expect_read((struct thole_range){.since_ns = since_ns}, 5, 0);
         expect_read((struct thole_range){.last = 7, .since_ns = since_ns}, 5, 0);
-        assert_int_not_equal(trim(count), 0);
+        start = trim(count);
+        assert_int_not_equal(start, 0);
     }
     expect_read((struct thole_range){0}, 0, -ERANGE);
 }
