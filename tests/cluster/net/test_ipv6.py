@@ -141,6 +141,7 @@ class Routed(Case):
         net = self.hosts(1)
         made = self.cluster(1, net=net)
         made.node_keys = "listen = [::]\n"
+        made.write_all()
         self.run_all(made)
         other = f"{net.prefix('n1')}::2"
         net.ip("n1", f"address add {other}/128 dev eth0", "address add 240.0.0.1/24 dev eth0")
