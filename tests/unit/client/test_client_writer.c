@@ -309,6 +309,22 @@ static void conditions_of_a_call_with_several_requests_hold(void **state)
     writers_end(f);
 }
 
+static void conditional_call_fills_a_window_that_grows(void **)
+{
+    struct writers *f = writers_begin(1);
+    const struct writer_counters *counters = writer_counters(f->authors[0].writer);
+    uint64_t request_count = 0;
+    for (uint32_t offset = 0; offset < 1500; offset += 500) {
+        const uint64_t before = counters->requests_sent;
+        assert_int_equal(writers_append_expecting(f, 500, offset), 500);
+        writers_finish(f);
+        request_count = counters->requests_sent - before;
+    }
+    assert_in_range(request_count, 1, 2);
+    writers_assert_results(&f->authors[0], 1500, 0, 0, 0);
+    writers_end(f);
+}
+
 /* ---- Timeouts. ---- */
 
 static void timeout_makes_sent_records_unknown_and_others_unsent(void **state)
@@ -470,6 +486,7 @@ int main(void)
         cmocka_unit_test(remaining_records_of_a_refused_call_are_refused),
         cmocka_unit_test(writer_that_stops_at_a_failed_condition_sends_no_later_records),
         cmocka_unit_test(conditions_of_a_call_with_several_requests_hold),
+        cmocka_unit_test(conditional_call_fills_a_window_that_grows),
         cmocka_unit_test(timeout_makes_sent_records_unknown_and_others_unsent),
         cmocka_unit_test(records_are_unsent_without_a_leader),
         cmocka_unit_test(unknown_leader_is_reported),
