@@ -35,7 +35,8 @@ def batch_of(records: Iterable[Data]) -> List[bytes]:
             hasattr(records, "__iter__") or hasattr(records, "__getitem__")):
         raise InvalidType(errno.EINVAL,
                           f"a batch is a list of records, not {type(records).__name__}")
-    return [bytes_of(record) for record in records]
+    batch: List[Any] = list(records)
+    return batch if set(map(type, batch)) == {bytes} else [bytes_of(record) for record in batch]
 
 
 def wrong_type(what: str, wanted: str, value: object) -> InvalidType:

@@ -10,6 +10,7 @@ receives. _waiting.py and _driver.py decide when to call it.
 """
 from __future__ import annotations
 
+import bisect
 import contextlib
 import ctypes
 import errno
@@ -348,23 +349,26 @@ class Connection:
         if isinstance(data, bytes):
             return functools.partial(library.thole_append_at, self._handle, data, len(data), offset,
                                      tag)
-        array = (_native.Data * len(data))(*(_native.Data(one, len(one)) for one in data))
-        return functools.partial(library.thole_append_batch, self._handle, array, len(data), offset,
-                                 tag)
+        return functools.partial(library.thole_append_batch, self._handle, _native.batch(data),
+                                 len(data), offset, tag)
 
     def settle(self) -> None:
         """Store the outcomes that have arrived in their appends, within exclusive()."""
         end = ctypes.c_uint64()
+        size, unpack = _native.COMPLETION.size, _native.COMPLETION.unpack_from
         count = COMPLETIONS_AT_ONCE
         while count == COMPLETIONS_AT_ONCE:
             # A signal handler may fill the array again before the copy. All outcomes before `end`
             # are stored then, and it does no harm to store one twice.
             count = self.call_held(library.thole_peek, self._completions, COMPLETIONS_AT_ONCE, end)
-            for tag, sequence, offset, detail, outcome, reason in _native.COMPLETION.iter_unpack(
-                    ctypes.string_at(self._completions, count * _native.COMPLETION.size)):
+            copy, at = ctypes.string_at(self._completions, count * size), 0
+            while at < count:
+                tag, sequence, offset, detail, outcome, reason = unpack(copy, at * size)
                 append = self.appends.get(tag)
-                if append is None:  # A later record of a batch, or an interrupted call.
+                if append is None:  # The later records of a batch, or an interrupted call.
+                    at = bisect.bisect(memoryview(copy).cast("Q")[::size // 8], tag, at)
                     continue
+                at += 1
                 append.sequence = sequence
                 if outcome == 0:
                     append._offset = None if offset == NO_OFFSET else offset

@@ -232,6 +232,22 @@ class ObviousPrograms(OneNode):
         for saved in 0, thole.START:
             self.assertEqual([record.offset for record in log.read(saved, 1, last=2)], [0])
 
+    def test_a_batch_takes_no_line_of_python_for_each_record(self):
+        log, records, lines = self.client(), [b"%d" % i * (i % 3) for i in range(5000)], []
+        log.append(b"connected")
+
+        def trace(frame, *_):
+            lines.append(frame.f_code.co_name)
+            return trace
+        sys.settrace(trace)
+        self.addCleanup(sys.settrace, None)
+        batches = [log.submit_batch(records), log.submit_batch(records)]
+        log.flush()
+        sys.settrace(None)
+        self.assertLess(sum(map(lines.count, ["settle", "bytes_of", "batch", "<genexpr>"])), 2000)
+        self.assertEqual([batch.result() for batch in batches], [1, 5001])
+        self.assertEqual([record.data for record in log.read(1)], records * 2)
+
     def test_health_does_not_wait_for_a_thread_that_waits_in_libthole(self):
         def poll(*arguments):
             waits.set()
