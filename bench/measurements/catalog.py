@@ -6,9 +6,9 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from . import (archive, built, bypass, bypass_durable, catch_up, commands, crowd, curve, early,
-               engine, failover, families, floor, instrument, keys, languages, library, model,
-               overhead, peers, ports, python, repeats, rust, sites, start, storm, switch, testpmd,
-               waiting)
+               engine, failover, families, floor, instrument, interface_languages, interfaces, keys,
+               languages, library, model, overhead, peers, ports, python, repeats, rust, sites,
+               start, storm, switch, testpmd, waiting)
 from .peers_programs import Unavailable, find_server, output_of
 from .setup import Setup
 from .table import Table
@@ -66,6 +66,11 @@ COMPARISONS = {
                        ["cargo"]),
     "languages": Comparison("appends from Go and Java, beside Python and C", languages.measure,
                             [built.LOAD, built.JNI_LIBRARY], ["go", "javac"]),
+    "interfaces": Comparison("each command on records of 16 B to 1 MiB, beside its limit",
+                             interfaces.measure, [built.LOAD], ["time"]),
+    "interface-languages": Comparison("reads, appends and tails of each package, beside C",
+                                      interface_languages.measure,
+                                      [built.LOAD, built.JNI_LIBRARY], ["cargo", "go", "javac"]),
     "readers": Comparison("a reader at the end of the log, and a late one", engine.measure_readers),
     "writers": Comparison("the same load from 1, 8 and 64 writers", engine.measure_writers),
     "crowd": Comparison("1 to 2,000 writers, up to twice the capacity", crowd.measure),
@@ -111,8 +116,8 @@ COMPARISONS = {
 }
 # These have a table in docs/performance.md, in this order. The manual only quotes the others.
 ON_PAGE = ["peers", "peers-clients", "waiting", "peers-light", "curve", "early", "peers-early",
-           "bypass-durable", "bypass", "many-clients", "failover", "keys", "sites", "model",
-           "worlds", "instructions", "ports"]
+           "bypass-durable", "bypass", "many-clients", "failover", "keys", "interfaces", "sites",
+           "model", "worlds", "instructions", "ports"]
 
 
 def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:

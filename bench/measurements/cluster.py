@@ -87,11 +87,16 @@ class Cluster:
             yield [process.pid for process in started]
             require(True, loses_node)
 
+    def load_command(self, seconds: Any, *words: object, config: pathlib.Path | None = None,
+                     touches_memory: bool = True) -> list[object]:
+        """The command for a load of bench/speed/library_load.c."""
+        return [self.build / LOAD, *([] if touches_memory else ["--untouched"]),
+                config or self.config, int(seconds * 1000), *words]
+
     def load(self, seconds: float, *words: object, config: pathlib.Path | None = None,
              before: Sequence[object] = (), touches_memory: bool = True) -> Any:
-        """Run a load of bench/speed/library_load.c."""
-        return call_json(*before, self.build / LOAD, *([] if touches_memory else ["--untouched"]),
-                         config or self.config, int(seconds * 1000), *words)
+        return call_json(*before, *self.load_command(seconds, *words, config=config,
+                                                     touches_memory=touches_memory))
 
 
 def mb_per_s(load: Any) -> float:

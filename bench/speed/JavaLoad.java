@@ -1,10 +1,11 @@
-// JavaLoad.java: the loads of `bench/figures languages` on the Java package.
+// JavaLoad.java: the loads of `bench/figures` on the Java package.
 //
-//     java JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers|virtual|stages COUNT
+//     java JavaLoad CLUSTER.INI MILLISECONDS BYTES pipeline|callers|virtual|stages|read|tail COUNT
 //
 // COUNT records are in flight: from one thread, from one platform thread each, from one virtual
-// thread each (JDK 21), or from one chain of futures each. The same load runs twice before, so that
-// the JVM has compiled it. It prints one JSON object.
+// thread each (JDK 21), or from one chain of futures each. `read` reads the last COUNT records, and
+// `tail` appends each record when its tail has the last one. The same load runs twice before, so
+// that the JVM has compiled it. It prints one JSON object.
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -15,6 +16,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import thole.Client;
+import thole.Range;
 import thole.RefusedException;
 import thole.Settings;
 
@@ -99,12 +101,36 @@ final class JavaLoad {
         }
     }
 
+    static long read(Client log, int count, long endNs) throws Exception {
+        long records = 0;
+        while (System.nanoTime() - endNs < 0) {
+            try (var reader = log.read(Range.last(count))) {
+                while (reader.next(TIMEOUT) != null) {
+                    records++;
+                }
+            }
+        }
+        return records;
+    }
+
+    static long tail(Client log, byte[] record, long endNs) throws Exception {
+        long records = 0;
+        try (var reader = log.read(Range.last(0).follow())) {
+            reader.bounds(TIMEOUT);
+            for (; System.nanoTime() - endNs < 0; records++) {
+                log.append(record, TIMEOUT);
+                reader.next(TIMEOUT);
+            }
+        }
+        return records;
+    }
+
     static long cpuNs() {
         return ProcessHandle.current().info().totalCpuDuration().orElseThrow().toNanos();
     }
 
     public static void main(String[] words) throws Exception {
-        var loads = List.of("pipeline", "callers", "virtual", "stages");
+        var loads = List.of("pipeline", "callers", "virtual", "stages", "read", "tail");
         if (words.length != 5 || !loads.contains(words[3])) {
             System.err.println("usage: JavaLoad CLUSTER.INI MILLISECONDS BYTES "
                 + String.join("|", loads) + " COUNT");
@@ -121,6 +147,8 @@ final class JavaLoad {
                     case "pipeline" -> pipeline(log, record, count, beginNs + lengthNs);
                     case "callers" -> callers(log, record, count, beginNs + lengthNs, false);
                     case "virtual" -> callers(log, record, count, beginNs + lengthNs, true);
+                    case "read" -> read(log, count, beginNs + lengthNs);
+                    case "tail" -> tail(log, record, beginNs + lengthNs);
                     default -> stages(log, record, count, beginNs + lengthNs);
                 };
                 long ns = System.nanoTime() - beginNs;

@@ -1,9 +1,10 @@
-// go_load.go: the loads of `bench/figures languages` on the Go package.
+// go_load.go: the loads of `bench/figures` on the Go package.
 //
-//	go_load CLUSTER.INI MILLISECONDS BYTES pipeline|callers COUNT
+//	go_load CLUSTER.INI MILLISECONDS BYTES pipeline|callers|read|tail COUNT
 //
-// COUNT records are in flight: from one goroutine, or from one goroutine each. The same load runs
-// once before as a warm-up. It prints one JSON object.
+// COUNT records are in flight: from one goroutine, or from one goroutine each. `read` reads the
+// last COUNT records, and `tail` appends each record when its tail has the last one. The same load
+// runs once before as a warm-up. It prints one JSON object.
 package main
 
 import (
@@ -54,6 +55,28 @@ func callers(client *thole.Client, record []byte, count int, end time.Time) (rec
 	return records
 }
 
+func read(client *thole.Client, _ []byte, count int, end time.Time) (records int) {
+	for ; time.Now().Before(end); records += count {
+		reader := client.Read(thole.Range{Last: uint64(count)})
+		for i := 0; i < count; i++ {
+			must(reader.Next(context.Background()))
+		}
+		must(0, reader.Close())
+	}
+	return records
+}
+
+func tail(client *thole.Client, record []byte, _ int, end time.Time) (records int) {
+	reader := client.Read(thole.Range{From: thole.End, Follow: true})
+	must(reader.Bounds(context.Background()))
+	for ; time.Now().Before(end); records++ {
+		must(client.Append(context.Background(), record))
+		must(reader.Next(context.Background()))
+	}
+	must(0, reader.Close())
+	return records
+}
+
 func must[T any](value T, err error) T {
 	if err != nil {
 		log.Fatal(err)
@@ -68,9 +91,9 @@ func cpuNs() int64 {
 }
 
 func main() {
-	loads := map[string]load{"pipeline": pipeline, "callers": callers}
+	loads := map[string]load{"pipeline": pipeline, "callers": callers, "read": read, "tail": tail}
 	if len(os.Args) != 6 || loads[os.Args[4]] == nil {
-		log.Fatal("usage: go_load CLUSTER.INI MILLISECONDS BYTES pipeline|callers COUNT")
+		log.Fatal("usage: go_load CLUSTER.INI MILLISECONDS BYTES pipeline|callers|read|tail COUNT")
 	}
 	length := time.Duration(must(strconv.Atoi(os.Args[2]))) * time.Millisecond
 	record := make([]byte, must(strconv.Atoi(os.Args[3])))

@@ -49,7 +49,7 @@ static struct member members[CLIENTS_MAX];
 static struct pollfd sockets[CLIENTS_MAX];
 static uint32_t member_count;
 static bool touches_memory = true;
-static uint8_t payload[THOLE_RECORD_BYTES_MAX];
+static uint8_t payload[THOLE_LARGE_RECORD_BYTES_MAX];
 
 static void close_members(void)
 {
@@ -114,6 +114,7 @@ static struct member *add_reader(const char *path, struct thole_range range)
 {
     struct member *member = add_member(path);
     range.size = sizeof range;
+    range.large = true;
     check(member, thole_reader_open(member->client, &range, &member->reader));
     return member;
 }
