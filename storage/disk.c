@@ -30,7 +30,7 @@ static uint64_t transfer_wait(const struct disk *disk)
     return min_u64(took_ns, TRANSFER_WAIT_NS);
 }
 
-int disk_transfer(struct disk *disk, const struct disk_io *io)
+int disk_begin(struct disk *disk, const struct disk_io *io)
 {
     if (disk_is_unavailable(disk)) {
         return disk->hangs ? -ETIMEDOUT : -ECANCELED;
@@ -40,6 +40,12 @@ int disk_transfer(struct disk *disk, const struct disk_io *io)
         ASSERT(disk->in_flight == 0);
         return -EAGAIN;
     }
+    return 0;
+}
+
+int disk_await(struct disk *disk, uint64_t cookie)
+{
+    ASSERT(disk->in_flight > 0);
     struct disk_done done;
     uint64_t waited_ns = 0;
     while (disk_poll(disk, &done, 1) == 0) {
@@ -55,11 +61,22 @@ int disk_transfer(struct disk *disk, const struct disk_io *io)
         waited_ns += transfer_wait(disk);
     }
     atomic_store_explicit(&disk->is_overdue, false, memory_order_relaxed);
-    ASSERT(done.cookie == io->cookie);
+    ASSERT(done.cookie == cookie);
     ASSERT(done.result <= 0);
-    ASSERT(disk->in_flight == 0);
-    atomic_fetch_add_explicit(&disk->transfer_bytes, io->bytes, memory_order_relaxed);
     return done.result;
+}
+
+int disk_transfer(struct disk *disk, const struct disk_io *io)
+{
+    int result = disk_begin(disk, io);
+    if (result != 0) {
+        return result;
+    }
+    result = disk_await(disk, io->cookie);
+    if (disk->in_flight == 0) {
+        atomic_fetch_add_explicit(&disk->transfer_bytes, io->bytes, memory_order_relaxed);
+    }
+    return result;
 }
 
 int disk_read(struct disk *disk, uint64_t offset, uint32_t bytes, void *buffer)

@@ -49,7 +49,7 @@ struct disk {
     const struct disk_ops *ops;
     uint64_t bytes;     /* Of the file, a multiple of PAGE_BYTES. */
     uint32_t in_flight; /* Maintained by the inline functions below. */
-    bool durable;       /* False for disks in memory. */
+    bool durable;       /* False for disks in memory, and for a borrowed file. */
     bool registered;    /* Buffers are registered with the kernel. */
     bool posix;         /* It does without io_uring (storage/disks/disk_posix.h). */
     /* disk_transfer() waited DISK_DEAD_NS in vain. The disk gets no more requests. */
@@ -145,7 +145,12 @@ static inline bool disk_close_unless_busy(struct disk *disk)
  */
 MUST_USE int disk_transfer(struct disk *disk, const struct disk_io *io);
 
-/* The same for a read or a write. A read beyond the end of the disk returns -EIO. */
+/* Its two halves, for a caller that works meanwhile. The second waits for the next request that
+ * completes, which must have this cookie. */
+MUST_USE int disk_begin(struct disk *disk, const struct disk_io *io);
+MUST_USE int disk_await(struct disk *disk, uint64_t cookie);
+
+/* disk_transfer() for a read or a write. A read beyond the end of the disk returns -EIO. */
 MUST_USE int disk_read(struct disk *disk, uint64_t offset, uint32_t bytes, void *buffer);
 MUST_USE int disk_write(struct disk *disk, uint64_t offset, uint32_t bytes, void *buffer);
 

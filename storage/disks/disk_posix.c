@@ -48,7 +48,8 @@ static ssize_t request_try(const struct disk_posix *posix, const struct disk_io 
 {
     const struct iovec whole = {.iov_base = io->buffer, .iov_len = io->bytes};
     off_t at = (off_t)io->offset;
-    ssize_t bytes = io->op == DISK_WRITE ? pwritev2(posix->file.fd, &whole, 1, at, RWF_DSYNC)
+    int flags = posix->disk.durable ? RWF_DSYNC : 0;
+    ssize_t bytes = io->op == DISK_WRITE ? pwritev2(posix->file.fd, &whole, 1, at, flags)
                                          : preadv2(posix->file.fd, &whole, 1, at, 0);
     return bytes < 0 ? -errno : bytes;
 }
@@ -142,7 +143,9 @@ static void files_close(struct disk_posix *posix)
     if (posix->event >= 0) {
         (void)close(posix->event);
     }
-    disk_file_close(&posix->file);
+    if (posix->disk.durable) { /* Otherwise it is borrowed. */
+        disk_file_close(&posix->file);
+    }
 }
 
 static void posix_close(struct disk *disk)
@@ -219,6 +222,29 @@ uint64_t disk_posix_memory_bytes(void)
     return sizeof(struct disk_posix) + queues + DISK_POSIX_STACK_BYTES + PAGE_BYTES + 3 * 64ull;
 }
 
+static int open_on(
+    struct disk **disk, struct mem *mem, struct disk_file file, bool is_own, struct fault *fault)
+{
+    struct disk_posix *posix = mem_alloc(mem, "posix disk", 1, sizeof(struct disk_posix), 64);
+    posix->disk = (struct disk){.ops = &posix_ops,
+                                .bytes = file.bytes,
+                                .durable = is_own,
+                                .posix = true,
+                                .is_patient = !is_own};
+    posix->file = file;
+    ring_init(&posix->requests, mem, DISK_QUEUE_MAX, sizeof(struct disk_io));
+    ring_init(&posix->results, mem, DISK_QUEUE_MAX, sizeof(struct disk_done));
+    void *stack = mem_alloc(mem, "posix disk's stack", 1, DISK_POSIX_STACK_BYTES, PAGE_BYTES);
+    int result = thread_open(posix, stack, fault);
+    if (result != 0) {
+        files_close(posix);
+        return result;
+    }
+    *disk = &posix->disk;
+    ASSERT(posix->disk.in_flight == 0);
+    return 0;
+}
+
 int disk_posix_open(struct disk **disk,
                     struct mem *mem,
                     const struct disk_posix_config *config,
@@ -227,22 +253,12 @@ int disk_posix_open(struct disk **disk,
     *disk = NULL;
     struct disk_file file;
     int result = disk_file_open(config->path, config->access, &file, fault);
-    if (result != 0) {
-        return result;
-    }
-    struct disk_posix *posix = mem_alloc(mem, "posix disk", 1, sizeof(struct disk_posix), 64);
-    posix->disk =
-        (struct disk){.ops = &posix_ops, .bytes = file.bytes, .durable = true, .posix = true};
-    posix->file = file;
-    ring_init(&posix->requests, mem, DISK_QUEUE_MAX, sizeof(struct disk_io));
-    ring_init(&posix->results, mem, DISK_QUEUE_MAX, sizeof(struct disk_done));
-    void *stack = mem_alloc(mem, "posix disk's stack", 1, DISK_POSIX_STACK_BYTES, PAGE_BYTES);
-    result = thread_open(posix, stack, fault);
-    if (result != 0) {
-        files_close(posix);
-        return result;
-    }
-    *disk = &posix->disk;
-    ASSERT(posix->disk.in_flight == 0);
-    return 0;
+    return result != 0 ? result : open_on(disk, mem, file, true, fault);
+}
+
+int disk_posix_borrow(struct disk **disk, struct mem *mem, int fd, struct fault *fault)
+{
+    *disk = nullptr;
+    const struct disk_file file = {fd, INT64_MAX / PAGE_BYTES * PAGE_BYTES};
+    return open_on(disk, mem, file, false, fault);
 }

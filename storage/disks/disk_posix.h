@@ -33,4 +33,8 @@ MUST_USE int disk_posix_open(struct disk **disk,
                              const struct disk_posix_config *config,
                              struct fault *fault);
 
+/* The same for a file that the caller has opened, and closes later. Writes may extend it, and are
+ * not durable. The disk is patient. */
+MUST_USE int disk_posix_borrow(struct disk **disk, struct mem *mem, int fd, struct fault *fault);
+
 #endif

@@ -14,6 +14,32 @@ void walk_init(struct walk *walk, struct disk *disk, const struct recovery *foun
     scan_init(&walk->scan, &log, buffer, found->start.position, found->start.last);
 }
 
+void walk_seek(struct walk *walk, uint64_t position, struct entry_id last)
+{
+    ASSERT(position <= walk->found->end_position);
+    const struct scan_log log = walk->scan.log;
+    scan_init(&walk->scan, &log, walk->scan.buffer, position, last);
+    walk->position = position;
+    walk->last = last;
+    walk->after_gap = false;
+}
+
+struct walk_item walk_item_of(const uint8_t *entry)
+{
+    const struct entry_header *header = entry_header_of(entry);
+    struct walk_item item = {
+        .status = WALK_OK,
+        .position = header->position,
+        .bytes = (uint64_t)header->pages * PAGE_BYTES,
+        .proven = true,
+        .after = {.term = header->previous_term, .index = header->index - 1},
+        .entry = entry,
+        .header = *header,
+    };
+    memcpy(&item.node, entry, sizeof item.node);
+    return item;
+}
+
 const char *walk_status_name(enum walk_status status)
 {
     switch (status) {
@@ -191,12 +217,7 @@ static bool prefix_show(struct walk *walk, struct walk_item *item)
     if (walk->position != walk->scan.position || scan_next(&walk->scan, &entry) != SCAN_ENTRY) {
         return false;
     }
-    memcpy(&item->node, entry, sizeof item->node);
-    memcpy(&item->header, entry_header_of(entry), sizeof item->header);
-    item->entry = entry;
-    item->bytes = (uint64_t)item->header.pages * PAGE_BYTES;
-    item->proven = true;
-    item->status = WALK_OK;
+    *item = walk_item_of(entry);
     if (item->header.index == walk->found->mismatch_index) {
         item->status = WALK_REPLACED;
         item->why = "the disk lost the write that replaced this entry";

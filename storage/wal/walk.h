@@ -60,6 +60,13 @@ struct walk {
  * has RECOVER_BUFFER_BYTES and is page aligned. */
 void walk_init(struct walk *walk, struct disk *disk, const struct recovery *found, uint8_t *buffer);
 
+/* Continue at an entry of the prefix, or at the end of the prefix. `last` is the entry before. */
+void walk_seek(struct walk *walk, uint64_t position, struct entry_id last);
+
+/* The item of an entry that recover() has passed to its visitor, if the log turns out whole. So a
+ * caller need not read the prefix again. */
+struct walk_item walk_item_of(const uint8_t *entry);
+
 /* Return the next item. False: the log ends, or the disk hangs (disk_check()). */
 MUST_USE bool walk_next(struct walk *walk, struct walk_item *item);
 

@@ -122,6 +122,7 @@ python_tests += {
   'cluster_findings': ['health/test_findings.py', ['commands', 'asan']],
   'cluster_group_count': ['client/test_group_count.py', ['commands', 'asan']],
   'cluster_key_defaults': ['keys/test_defaults.py', ['default', 'asan']],
+  'cluster_costs': ['tools/test_costs.py', ['ci']],
   'cluster_key_lag': ['keys/test_key_lag.py', ['commands', 'asan']],
   'cluster_large': ['client/test_large.py', ['commands', 'asan']],
   'cluster_largest': ['tools/test_largest.py', ['commands', 'asan']],

@@ -77,7 +77,7 @@ static void copy_state(struct backup_writer *writer)
 }
 
 /* Read all records and the state, and write them to `again`. */
-static void read_whole(struct backup_writer *writer, FILE *again, uint32_t count)
+static void read_whole(struct backup_writer *writer, struct block_output *again, uint32_t count)
 {
     struct fault fault = {0};
     struct backup_header header = reader.header;
@@ -104,6 +104,8 @@ static void read_whole(struct backup_writer *writer, FILE *again, uint32_t count
     ASSERT(ended == 0);
     ASSERT(writer->file_bytes ==
            count + (lacks_times ? writer->record_count * sizeof(uint64_t) : 0));
+    const ssize_t got = pread(again->fd, again_bytes, sizeof again_bytes, 0);
+    ASSERT(got == (ssize_t)writer->file_bytes);
     ASSERT(lacks_times || memcmp(file_bytes, again_bytes, count) == 0);
 }
 
@@ -132,13 +134,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (backup_open(&reader, path, &fault) != 0) {
         ASSERT(fault.code == FAULT_FAILED || fault.code == FAULT_ENVIRONMENT);
         ASSERT(strstr(fault.text, path) != NULL);
-        ASSERT(reader.file == NULL);
+        ASSERT(reader.fd < 0);
         return 0;
     }
-    FILE *again = fmemopen(again_bytes, sizeof again_bytes, "wb");
-    ASSERT(again != NULL);
+    struct block_output again;
+    int opened = block_output_open_file(&again, memfd_create("again", MFD_CLOEXEC));
+    ASSERT(opened == 0 && again.fd >= 0);
     struct backup_writer writer;
-    read_whole(&writer, again, count);
-    (void)fclose(again);
+    read_whole(&writer, &again, count);
+    block_output_close(&again);
+    (void)close(again.fd);
     return 0;
 }

@@ -1,4 +1,4 @@
-/* base64.h: the Base64 encoding of RFC 4648, with padding. */
+/* base64.h: the Base64 encoding of RFC 4648. */
 #ifndef ENGINE_BASE_TEXT_BASE64_H
 #define ENGINE_BASE_TEXT_BASE64_H
 
@@ -6,20 +6,10 @@
 #include <stdint.h>
 
 /* Write four characters for every three bytes or fewer, without a NUL. Returns their number. */
-static inline size_t base64_encode(const uint8_t *data, size_t bytes, char *text)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (size_t at = 0; at < bytes; at += 3) {
-        size_t left = bytes - at;
-        uint32_t group = 0;
-        for (size_t i = 0; i < 3; i++) {
-            group = group << 8 | (i < left ? data[at + i] : 0u);
-        }
-        for (size_t i = 0; i < 4; i++) {
-            text[at / 3 * 4 + i] = (char)(i <= left ? digits[group >> (18 - 6 * i) & 63] : '=');
-        }
-    }
-    return (bytes + 2) / 3 * 4;
-}
+size_t base64_encode(const uint8_t *data, size_t bytes, char *text);
+
+/* Replace a text of `*count` characters by its bytes, and `*count` by their number. Any padding is
+ * accepted, also none. Returns false if the text is not Base64. */
+[[nodiscard]] bool base64_decode(uint8_t *text, size_t *count);
 
 #endif

@@ -22,6 +22,12 @@ struct name_text {
  * that is not UTF-8. `left` > 0. */
 uint32_t name_character_bytes(const uint8_t *bytes, size_t left);
 
+/* Whether the first character is a control character of two bytes, U+0080 to U+009F. */
+static inline bool name_begins_with_c1(const uint8_t *bytes, size_t left)
+{
+    return left >= 2 && bytes[0] == 0xc2 && bytes[1] >= 0x80 && bytes[1] < 0xa0;
+}
+
 /* ---- In a message: each byte of any other character becomes \xNN. A long text is truncated. */
 
 struct name_text name_shown(const char *name);

@@ -91,13 +91,13 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
         backup->state = backup_state_summary(&state);
     }
     const struct backup_header header = describe(backup, &state);
-    backup_begin(&backup->writer, backup->output.file, &header);
+    backup_begin(&backup->writer, &backup->output.blocks, &header);
     walk_init(&walk, backup->offline.tool.disk, found, backup->offline.buffer);
     bool goes_on = true;
     while (goes_on && backup->writer.next_offset < header.end_offset) {
         goes_on = walk_next(&walk, &item) && item.status == WALK_OK && copy_entry(backup, &item);
     }
-    if (backup->writer.next_offset < header.end_offset && backup->writer.error == 0) {
+    if (backup->writer.next_offset < header.end_offset && !backup_has_failed(&backup->writer)) {
         return fault_set(
             fault, FAULT_ENVIRONMENT,
             "offset %" PRIu64

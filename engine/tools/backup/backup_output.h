@@ -51,8 +51,8 @@ void backup_describe(struct backup_header *header,
 
 struct backup_output {
     const char *path; /* "-": stdout. */
-    FILE *file;       /* NULL: it is complete, and waits for the other groups. */
-    char *buffer;     /* Of `file`, if that is stdout. */
+    struct block_output blocks;
+    bool is_open; /* False also if it is complete, and waits for the other groups. */
     bool to_stdout;
     bool is_named;
     char target[PATH_MAX]; /* Of a symbolic link. `path` then points here. */
@@ -78,10 +78,6 @@ MUST_USE int backup_output_open(struct backup_output *output,
 /* The same for a piece of an archive, which the group may read too. */
 MUST_USE int
 backup_output_open_piece(struct backup_output *output, const char *path, struct fault *fault);
-
-/* Discard what `writer` has written. False: that is impossible, as when stdout has some of it. */
-MUST_USE bool backup_output_rewind(struct backup_output *output,
-                                   const struct backup_writer *writer);
 
 /* Write the trailer, and give the complete file its name, durably; that of one of several groups
  * only after the last one. Returns 0, or -errno, also for an earlier write that failed. */

@@ -134,7 +134,7 @@ static void close_outer(struct pass *pass)
 static uint64_t written_ns(const struct backup_reader *file)
 {
     struct stat status;
-    return fstat(fileno(file->file), &status) != 0
+    return fstat(file->fd, &status) != 0
                ? UINT64_MAX
                : (uint64_t)status.st_mtim.tv_sec * NS_PER_SEC + (uint64_t)status.st_mtim.tv_nsec;
 }

@@ -4,6 +4,9 @@
 
 #include <stdint.h>
 
+/* Give stdout a buffer as large as a pipe. Call it before the first output. */
+void payload_print_in_bulk(void);
+
 /* Print the bytes to stdout unchanged. If stdout is a terminal, print control characters other than
  * tabs, and bytes that are not UTF-8, as \xNN: the terminal would interpret them. */
 void payload_print(const uint8_t *bytes, uint32_t count);
@@ -12,7 +15,7 @@ void payload_print(const uint8_t *bytes, uint32_t count);
  * characters and bytes that are not UTF-8 as \xNN, a backslash doubled. */
 void payload_print_text(const uint8_t *bytes, uint32_t count);
 
-/* Print a hex dump to stdout, sixteen bytes a line, each line after `indent`. */
-void payload_print_hex(const uint8_t *bytes, uint32_t count, const char *indent);
+/* Print an indented hex dump to stdout, sixteen bytes a line. */
+void payload_print_hex(const uint8_t *bytes, uint32_t count);
 
 #endif

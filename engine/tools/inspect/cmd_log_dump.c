@@ -1,9 +1,12 @@
 /* cmd_log_dump.c: `thole log dump`: print every entry of a log with its records, also after damage.
  */
+#define _DEFAULT_SOURCE /* fwrite_unlocked() */
 #include "engine/base/text/name.h"
+#include "engine/base/text/put.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/common/payload.h"
+#include "engine/tools/common/record_json.h"
 #include "engine/tools/inspect/offline.h"
 
 #include "engine/base/portion.h"
@@ -24,7 +27,11 @@ struct dump {
     struct record_scan *scan;
     bool lacks_batch; /* The current entry ends a large batch of which a portion is missing. */
     const uint8_t *payload; /* Of the current record. */
-    char *base64;           /* OUTPUT_BASE64_BYTES. */
+    const char *separator;  /* With --json: before the next record. */
+    int code;               /* The exit code, if JSON lacked memory. */
+    /* The last entry up to --from that continues no large batch; its `bytes` are 0 if none is. */
+    struct walk_item range_start;
+    bool follows_joined;
 };
 
 static const struct option_row dump_options[] = {
@@ -121,24 +128,34 @@ static void print_refused(const struct session_refused *body)
            body->count == 1 ? "" : "s", body->tail_offset);
 }
 
+static void print_until(const char *text, const char *end)
+{
+    (void)fwrite_unlocked(text, 1, (size_t)(end - text), stdout);
+}
+
 /* `offset` counts only for an append: other records have none. */
+static void print_label(const struct record_header *record, uint64_t offset)
+{
+    constexpr size_t COLUMN = 10;
+    char text[128];
+    char *to = put_word(memset(text, ' ', COLUMN), "  ");
+    to = record->kind == RECORD_APPEND ? put_decimal(to, offset)
+                                       : put_word(to, record_kind_name(record->kind));
+    to = put_word(to > text + COLUMN ? to : text + COLUMN, " ");
+    if (record->session != 0 && (record->kind == RECORD_APPEND || record->kind == RECORD_REFUSED)) {
+        const uint32_t digit_count = 16 - (uint32_t)__builtin_clzll(record->session) / 4;
+        to = put_hex(put_word(to, "(session "), record->session, digit_count);
+        to = put_word(put_decimal(put_word(to, ", sequence "), record->sequence), ") ");
+    }
+    print_until(text, record->continues != 0 ? put_word(to, "(batch continues) ") : to);
+}
+
 static void print_record(struct dump *dump, const struct record_header *record, uint64_t offset)
 {
     struct session_register registration;
     struct session_refused refusal;
     struct session restated;
-    bool numbered = record->kind == RECORD_APPEND || record->kind == RECORD_REFUSED;
-    if (record->kind == RECORD_APPEND) {
-        printf("  %-8" PRIu64 " ", offset);
-    } else {
-        printf("  %-8s ", record_kind_name(record->kind));
-    }
-    if (record->session != 0 && numbered) {
-        printf("(session %" PRIx64 ", sequence %" PRIu64 ") ", record->session, record->sequence);
-    }
-    if (record->continues != 0) {
-        printf("(batch continues) ");
-    }
+    print_label(record, offset);
     if (!dump->hex && read_register(dump, record, &registration)) {
         print_register(&registration);
     } else if (!dump->hex && read_refused(dump, record, &refusal)) {
@@ -149,54 +166,71 @@ static void print_record(struct dump *dump, const struct record_header *record, 
         printf("session %" PRIx64 "\n", record->session);
     } else if (dump->hex) {
         putchar('\n');
-        payload_print_hex(dump->payload, record->bytes, "    ");
+        payload_print_hex(dump->payload, record->bytes);
     } else {
         payload_print_text(dump->payload, record->bytes);
-        putchar('\n');
+        (void)putchar_unlocked('\n');
     }
 }
 
-static json_t *record_json(struct dump *dump, const struct record_header *record, uint64_t offset)
+static void print_members(struct dump *dump, json_t *object)
 {
-    json_t *object = output_object((struct output_member[]){
-        {"kind", json_string(record_kind_name(record->kind))},
-        {"offset", output_number_if(record->kind == RECORD_APPEND, offset)},
-        {"session", record->session != 0 ? output_id(record->session) : json_null()},
-        {"sequence", output_number_if(record->session != 0, record->sequence)},
-        {0},
-    });
-    if (record->continues != 0) {
-        json_object_set_new(object, "continues", json_true());
-    }
-    output_add_record(object, dump->payload, record->bytes, dump->base64);
+    const int code = output_print_members(object);
+    dump->code = code != 0 ? code : dump->code;
+}
+
+/* What a record says about a session, or nullptr. */
+static json_t *meaning_json(const struct dump *dump, const struct record_header *record)
+{
     struct session_register registration;
     struct session_refused refusal;
     struct session restated;
     if (read_register(dump, record, &registration)) {
         json_t *name = json_stringn((const char *)registration.name, registration.name_bytes);
-        json_object_set_new(
-            object, "opens",
-            json_pack("{s:o, s:o, s:I, s:o}", "session", output_id(registration.session), "client",
-                      output_id(registration.owner), "epoch", (json_int_t)registration.epoch,
-                      "name", name != NULL ? name : json_null()));
-    } else if (read_refused(dump, record, &refusal)) {
-        json_object_set_new(object, "refuses",
-                            json_pack("{s:I, s:I}", "count", (json_int_t)refusal.count,
-                                      "next_offset", (json_int_t)refusal.tail_offset));
-    } else if (read_restated(dump, record, &restated)) {
-        json_t *name = json_stringn((const char *)restated.name, restated.name_bytes);
-        json_object_set_new(object, "restates",
-                            json_pack("{s:o, s:I, s:I, s:o}", "session", output_id(restated.id),
-                                      "epoch", (json_int_t)restated.epoch, "next_sequence",
-                                      (json_int_t)restated.next_sequence, "name",
-                                      name != NULL ? name : json_null()));
+        return json_pack("{s:{s:o, s:o, s:I, s:o?}}", "opens", "session",
+                         output_id(registration.session), "client", output_id(registration.owner),
+                         "epoch", (json_int_t)registration.epoch, "name", name);
     }
-    return object;
+    if (read_refused(dump, record, &refusal)) {
+        return json_pack("{s:{s:I, s:I}}", "refuses", "count", (json_int_t)refusal.count,
+                         "next_offset", (json_int_t)refusal.tail_offset);
+    }
+    if (read_restated(dump, record, &restated)) {
+        json_t *name = json_stringn((const char *)restated.name, restated.name_bytes);
+        return json_pack("{s:{s:o, s:I, s:I, s:o?}}", "restates", "session", output_id(restated.id),
+                         "epoch", (json_int_t)restated.epoch, "next_sequence",
+                         (json_int_t)restated.next_sequence, "name", name);
+    }
+    return nullptr;
 }
 
-static void dump_portion(const struct dump *dump, const struct portion *portion, json_t *list)
+static void
+print_record_json(struct dump *dump, const struct record_header *record, uint64_t offset)
 {
-    if (list == NULL) {
+    static char text[RECORD_JSON_BYTES_MAX];
+    char *to = put_word(put_word(text, dump->separator), "{\"kind\":\"");
+    to = put_word(put_word(to, record_kind_name(record->kind)), "\",\"offset\":");
+    to = record->kind == RECORD_APPEND ? put_decimal(to, offset) : put_word(to, "null");
+    if (record->session != 0) {
+        to = put_hex(put_word(to, ",\"session\":\""), record->session, 16);
+        to = put_decimal(put_word(to, "\",\"sequence\":"), record->sequence);
+    } else {
+        to = put_word(to, ",\"session\":null,\"sequence\":null");
+    }
+    to = record->continues != 0 ? put_word(to, ",\"continues\":true,") : put_word(to, ",");
+    print_until(text, record_json_put_data(to, dump->payload, record->bytes));
+    json_t *meaning = record->kind != RECORD_APPEND ? meaning_json(dump, record) : nullptr;
+    if (meaning != nullptr) {
+        putchar(',');
+        print_members(dump, meaning);
+    }
+    (void)putchar_unlocked('}');
+    dump->separator = ",";
+}
+
+static void dump_portion(struct dump *dump, const struct portion *portion)
+{
+    if (!dump->options.json) {
         printf("  %-8s of the large batch at position %" PRIu64 ": from byte %u of record %u to "
                "before byte %u of record %u%s\n",
                record_kind_name(RECORD_PORTION), portion->first_position, portion->begin.skip,
@@ -217,32 +251,29 @@ static void dump_portion(const struct dump *dump, const struct portion *portion,
         {"lacks_piece", json_boolean(dump->lacks_batch)},
         {0},
     });
-    json_array_append_new(list, object);
+    putchar('{');
+    print_members(dump, object);
+    putchar('}');
+    dump->separator = ",";
 }
 
-static void
-dump_record(struct dump *dump, const struct record_header *record, uint64_t offset, json_t *list)
+static void dump_record(struct dump *dump, const struct record_header *record, uint64_t offset)
 {
-    if (list != NULL) {
-        json_array_append_new(list, record_json(dump, record, offset));
-    } else {
-        print_record(dump, record, offset);
-    }
+    (dump->options.json ? print_record_json : print_record)(dump, record, offset);
 }
 
-/* Print the records of a whole client entry, or append them to `list` when it is not NULL. Those of
- * a large batch follow its last portion. */
-static void dump_records(struct dump *dump, const struct walk_item *item, json_t *list)
+/* Print the records of a whole client entry. Those of a large batch follow its last portion. */
+static void dump_records(struct dump *dump, const struct walk_item *item)
 {
     static uint8_t payload[RECORD_BYTES_MAX];
     const struct portion *portion = portion_of(item->entry);
     uint64_t offset = item->header.first_offset;
     struct record_header record;
     if (portion != NULL) {
-        dump_portion(dump, portion, list);
+        dump_portion(dump, portion);
         for (uint32_t i = 0; !dump->lacks_batch && i < portion->count; i++) {
             dump->payload = record_scan_next(dump->scan, &record);
-            dump_record(dump, &record, offset + i, list);
+            dump_record(dump, &record, offset + i);
         }
         offset += portion->count;
     }
@@ -252,7 +283,7 @@ static void dump_records(struct dump *dump, const struct walk_item *item, json_t
     while (entry_record_next(item->entry, &cursor, &record, &payload_offset)) {
         if (record.kind != RECORD_PORTION) {
             entry_body_read(item->entry, payload_offset, payload, record.bytes);
-            dump_record(dump, &record, offset, list);
+            dump_record(dump, &record, offset);
         }
         offset += record.kind == RECORD_APPEND;
     }
@@ -328,18 +359,22 @@ static bool has_body(const struct walk_item *item)
     return item->header.kind != ENTRY_NOOP && item->header.kind != ENTRY_CLIENT;
 }
 
-static int print_json(struct dump *dump, const struct walk_item *item)
+static void print_json(struct dump *dump, const struct walk_item *item)
 {
     json_t *object = offline_item_json(item);
     bool whole = walk_is_whole(item) && !dump->headers;
-    if (whole && item->header.kind == ENTRY_CLIENT) {
-        json_t *list = json_array();
-        dump_records(dump, item, list);
-        json_object_set_new(object, "records", list);
-    } else if (whole && has_body(item)) {
+    if (whole && has_body(item)) {
         json_object_set_new(object, "body", body_json(item));
     }
-    return output_print_json(object, JSON_COMPACT);
+    putchar('{');
+    print_members(dump, object);
+    if (whole && item->header.kind == ENTRY_CLIENT) {
+        fputs(",\"records\":[", stdout);
+        dump->separator = "";
+        dump_records(dump, item);
+        putchar(']');
+    }
+    puts("}");
 }
 
 static void print_text(struct dump *dump, const struct walk_item *item)
@@ -351,7 +386,7 @@ static void print_text(struct dump *dump, const struct walk_item *item)
     if (has_body(item)) {
         print_body(item);
     }
-    dump_records(dump, item, NULL);
+    dump_records(dump, item);
 }
 
 /* Old entries after the log's end, and gaps that are not damage, are printed only with --all. */
@@ -394,34 +429,57 @@ static int print_summary(const struct dump *dump)
     return 0;
 }
 
+static void note_entry(void *context, const uint8_t *entry)
+{
+    struct dump *dump = context;
+    const struct entry_header *header = entry_header_of(entry);
+    if (header->index <= dump->options.from && !dump->follows_joined) {
+        dump->range_start = walk_item_of(entry);
+    }
+    dump->follows_joined = header->is_joined;
+}
+
+/* Recovery has counted the prefix of a whole log, so the walk reads only the range of it again. */
 static int dump_log(struct dump *dump)
 {
+    const struct recovery *found = &dump->offline.found;
+    const bool skips = recover_is_whole(found);
     struct walk walk;
     struct walk_item item;
-    walk_init(&walk, dump->offline.tool.disk, &dump->offline.found, dump->offline.buffer);
-    int code = 0;
-    while (code == 0 && ferror(stdout) == 0 && walk_next(&walk, &item)) {
-        offline_count(&dump->totals, &item);
+    walk_init(&walk, dump->offline.tool.disk, found, dump->offline.buffer);
+    if (skips) {
+        dump->totals.items[WALK_OK] = found->entry_count;
+        dump->totals.records = found->next_offset - found->start.offset;
+    }
+    if (skips && dump->range_start.bytes > 0) {
+        walk_seek(&walk, dump->range_start.position, dump->range_start.after);
+    }
+    while (dump->code == 0 && ferror(stdout) == 0 && walk_next(&walk, &item)) {
+        if (!skips || !item.proven) {
+            offline_count(&dump->totals, &item);
+        }
         dump->lacks_batch = walk_is_whole(&item) && !record_scan_enter(dump->scan, item.entry);
-        if (is_printed(dump, &item) && dump->options.json) {
-            code = print_json(dump, &item);
-        } else if (is_printed(dump, &item)) {
-            print_text(dump, &item);
+        if (is_printed(dump, &item)) {
+            (dump->options.json ? print_json : print_text)(dump, &item);
+        }
+        if (skips && item.proven && item.header.index >= dump->options.to) {
+            walk_seek(&walk, found->end_position, found->last);
         }
     }
-    return code == 0 ? print_summary(dump) : code;
+    return dump->code == 0 ? print_summary(dump) : dump->code;
 }
 
 static int dump_run(void *arguments)
 {
     struct dump *dump = arguments;
     struct fault fault = {0};
-    uint64_t extra_bytes = sizeof *dump->scan + OUTPUT_BASE64_BYTES + PAGE_BYTES;
-    if (offline_open(&dump->offline, dump->options.data, NULL, extra_bytes, &fault) != 0) {
+    const struct recover_visitor visitor = {.entry = note_entry, .context = dump};
+    uint64_t extra_bytes = sizeof *dump->scan + PAGE_BYTES;
+    if (offline_open(&dump->offline, dump->options.data, &visitor, extra_bytes, &fault) != 0) {
         return command_fail(&fault);
     }
     dump->scan = mem_alloc(&dump->offline.tool.mem, "records", 1, sizeof *dump->scan, 64);
-    dump->base64 = mem_alloc(&dump->offline.tool.mem, "base64", 1, OUTPUT_BASE64_BYTES, 64);
+    payload_print_in_bulk();
     int code = dump_log(dump);
     return offline_close(&dump->offline, &fault) != 0 ? command_fail(&fault) : code;
 }

@@ -2,14 +2,13 @@
 #include "engine/tools/records/append.h"
 
 #include "engine/base/min_max.h"
+#include "engine/base/text/put.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #define OUTCOMES_AT_ONCE 256u
-#define DIGITS_MAX       20u
 #define JSON_PREFIX      "{\"offset\":"
-#define LINE_BYTES_MAX   (sizeof JSON_PREFIX + DIGITS_MAX + 2u)
+#define LINE_BYTES_MAX   (sizeof JSON_PREFIX + PUT_DECIMAL_BYTES_MAX + 2u)
 
 void append_flush(struct append *append)
 {
@@ -21,32 +20,15 @@ void append_flush(struct append *append)
 /* Acknowledge the next line. printf() would take longer than the append of a short record. */
 static void print_offset(struct append *append, uint64_t offset)
 {
-    char line[LINE_BYTES_MAX];
-    char *begin = line + sizeof line;
-    *--begin = '\n';
-    if (append->json) {
-        *--begin = '}';
-    }
-    if (UNLIKELY(offset == THOLE_NO_OFFSET)) {
-        const char *none = append->json ? "null" : "-";
-        begin -= strlen(none);
-        memcpy(begin, none, strlen(none));
-    } else {
-        do {
-            *--begin = (char)('0' + offset % 10);
-            offset /= 10;
-        } while (offset > 0);
-    }
-    if (append->json) {
-        begin -= sizeof JSON_PREFIX - 1;
-        memcpy(begin, JSON_PREFIX, sizeof JSON_PREFIX - 1);
-    }
-    uint32_t bytes = (uint32_t)(line + sizeof line - begin);
-    if (bytes > APPEND_TEXT_BYTES - append->text_bytes) {
+    if (LINE_BYTES_MAX > APPEND_TEXT_BYTES - append->text_bytes) {
         append_flush(append);
     }
-    memcpy(append->text + append->text_bytes, begin, bytes);
-    append->text_bytes += bytes;
+    char *to = append->text + append->text_bytes;
+    to = append->json ? put_word(to, JSON_PREFIX) : to;
+    to = LIKELY(offset != THOLE_NO_OFFSET) ? put_decimal(to, offset)
+                                           : put_word(to, append->json ? "null" : "-");
+    to = append->json ? put_word(to, "}\n") : put_word(to, "\n");
+    append->text_bytes = (uint32_t)(to - append->text);
     append->acked++;
 }
 

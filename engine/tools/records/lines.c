@@ -15,7 +15,7 @@
 
 static uint32_t line_bytes_max(const struct lines *lines)
 {
-    return lines->are_json ? LINES_JSON_BYTES_MAX : LARGE_RECORD_BYTES_MAX;
+    return lines->are_json ? RECORD_JSON_BYTES_MAX : LARGE_RECORD_BYTES_MAX;
 }
 
 uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t max)

@@ -8,14 +8,14 @@
 #define ENGINE_TOOLS_RECORDS_LINES_H
 
 #include "engine/client/protocol/client.h"
+#include "engine/tools/common/record_json.h"
 
-#define LINES_JSON_BYTES_MAX (7u * LARGE_RECORD_BYTES_MAX) /* JSON writes a byte as up to six. */
-#define LINES_BYTES          (8u * LARGE_RECORD_BYTES_MAX)
+#define LINES_BYTES (RECORD_JSON_BYTES_MAX + LARGE_RECORD_BYTES_MAX)
 
 /* Set `fd` and perhaps `are_json` and `are_whole`, and everything else to zero. */
 struct lines {
     int fd;
-    bool are_json;  /* A line has up to LINES_JSON_BYTES_MAX, else LARGE_RECORD_BYTES_MAX. */
+    bool are_json;  /* A line has up to RECORD_JSON_BYTES_MAX, else LARGE_RECORD_BYTES_MAX. */
     bool are_whole; /* The bytes after the last newline are left out. */
     uint32_t omitted_bytes; /* How many these were. */
     bool ended;             /* The descriptor has reached its end. */
@@ -28,6 +28,12 @@ struct lines {
 
 /* Point `records` to the complete lines in the buffer. Returns how many, at most `max`. */
 uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t max);
+
+/* The next call returns the last line again, from this place in it on. */
+static inline void lines_put_back(struct lines *lines, const uint8_t *rest)
+{
+    lines->begin = (uint32_t)(rest - lines->bytes);
+}
 
 /* Whether lines_read() will not block. */
 bool lines_ready(const struct lines *lines);

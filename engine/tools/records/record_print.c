@@ -6,19 +6,16 @@
 #include "engine/base/text/date.h"
 #include "engine/tools/common/json_output.h"
 #include "engine/tools/common/payload.h"
+#include "engine/tools/common/record_json.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
-
-#define OUTPUT_BYTES 65536u /* What a pipe holds. */
 
 static struct {
     bool json;
     bool has_fingerprints;
-    bool has_sequences;
     bool is_terminal;
-    char buffer[OUTPUT_BYTES];
+    struct record_json_printer printer;
 } output;
 
 int record_read_time(const struct option_row *row,
@@ -46,7 +43,9 @@ void record_print_begin(bool json)
 {
     output.json = json;
     output.is_terminal = isatty(STDOUT_FILENO) == 1;
-    (void)setvbuf(stdout, output.buffer, _IOFBF, sizeof output.buffer);
+    output.printer.group = output_labelled_group();
+    output.printer.has_group = output.printer.group != UINT32_MAX;
+    payload_print_in_bulk();
 }
 
 void record_print_fingerprints(void)
@@ -56,35 +55,17 @@ void record_print_fingerprints(void)
 
 void record_print_sequences(void)
 {
-    output.has_sequences = true;
+    output.printer.has_sequences = true;
 }
 
 static void print_json(const struct thole_item *record)
 {
-    static char base64[OUTPUT_BASE64_BYTES];
-    uint64_t time_ns = record->time_ns;
-    char date[DATE_TEXT_BYTES];
-    json_t *object = json_object();
-    json_object_set_new(object, "offset", output_number(record->offset));
-    if (record->term != 0) {
-        json_object_set_new(object, "term", output_number(record->term));
-    }
-    if (output.has_sequences && record->session != 0) {
-        json_object_set_new(object, "sequence", output_number(record->sequence));
-    }
-    if (time_ns != THOLE_NO_TIME) {
-        json_object_set_new(object, "time", json_string(date_format(time_ns, date)));
-        json_object_set_new(object, "time_ns", output_number(time_ns));
-    }
-    if (output.has_fingerprints) { /* As a string, because many parsers round such numbers. */
-        const uint64_t fingerprint = thole_fingerprint(time_ns, record->data, record->bytes);
-        json_object_set_new(object, "fingerprint", json_sprintf("%016" PRIx64, fingerprint));
-    }
-    if (record->continues) {
-        json_object_set_new(object, "continues", json_true());
-    }
-    output_add_record(object, record->data, record->bytes, base64);
-    (void)output_print_json(object, JSON_COMPACT);
+    static char line[RECORD_JSON_BYTES_MAX];
+    const uint64_t fingerprint =
+        output.has_fingerprints ? thole_fingerprint(record->time_ns, record->data, record->bytes)
+                                : THOLE_NO_FINGERPRINT;
+    const char *end = record_json_put_line(line, &output.printer, record, fingerprint);
+    (void)fwrite_unlocked(line, 1, (size_t)(end - line), stdout);
 }
 
 void record_print(const struct thole_item *record)

@@ -8,6 +8,8 @@
 #include "tests/support/cmocka.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -43,24 +45,38 @@ static void write_bytes(const struct fixture *fixture, const uint8_t *bytes, uin
     assert_int_equal(fclose(file), 0);
 }
 
+static void
+begin(struct backup_writer *writer, const char *path, const struct backup_header *header)
+{
+    static struct block_output output;
+    assert_int_equal(block_output_open_file(&output, open(path, O_RDWR | O_TRUNC)), 0);
+    backup_begin(writer, &output, header);
+}
+
+/* End the backup, and copy its start to the fixture, if there is one. Returns 0 or -errno. */
+static int end(struct backup_writer *writer, struct fixture *fixture)
+{
+    const int result = backup_end(writer);
+    if (fixture != nullptr) {
+        fixture->count = (uint32_t)pread(writer->output->fd, fixture->bytes, FILE_BYTES, 0);
+    }
+    block_output_close(writer->output);
+    assert_int_equal(close(writer->output->fd), 0);
+    return result;
+}
+
 static int set_up(void **state)
 {
     static struct fixture fixture;
     strcpy(fixture.path, "/tmp/test_backup_file.XXXXXX");
-    int fd = mkstemp(fixture.path);
-    assert_true(fd >= 0);
-    FILE *file = fdopen(fd, "w+b");
-    assert_non_null(file);
+    assert_int_equal(close(mkstemp(fixture.path)), 0);
     struct backup_writer writer;
-    backup_begin(&writer, file, &source);
+    begin(&writer, fixture.path, &source);
     for (uint32_t i = 0; i < PAYLOADS; i++) {
         backup_put(&writer, 0, (const uint8_t *)payloads[i], (uint32_t)strlen(payloads[i]), false);
     }
-    assert_int_equal(backup_end(&writer), 0);
-    assert_int_equal(fseek(file, 0, SEEK_SET), 0);
-    fixture.count = (uint32_t)fread(fixture.bytes, 1, sizeof fixture.bytes, file);
+    assert_int_equal(end(&writer, &fixture), 0);
     assert_int_equal(fixture.count, writer.file_bytes);
-    assert_int_equal(fclose(file), 0);
     *state = &fixture;
     return 0;
 }
@@ -77,7 +93,7 @@ static uint32_t read_all(const char *path, struct fault *fault)
     uint32_t count = 0;
     *fault = (struct fault){0};
     if (backup_open(&reader, path, fault) != 0) {
-        assert_null(reader.file);
+        assert_true(reader.fd < 0);
         return 0;
     }
     while (backup_next(&reader, fault) > 0) {
@@ -115,11 +131,10 @@ static void impossible_batch_is_damage(void **state)
     for (size_t i = 0; i < sizeof seconds / sizeof seconds[0]; i++) {
         struct backup_writer writer;
         struct fault fault;
-        backup_begin(&writer, fopen(fixture->path, "wbe"), &header);
+        begin(&writer, fixture->path, &header);
         backup_put(&writer, 1, zeros, RECORD_BYTES_MAX, true);
         backup_put(&writer, seconds[i].time_ns, zeros, seconds[i].bytes, seconds[i].continues);
-        assert_int_equal(backup_end(&writer), 0);
-        assert_int_equal(fclose(writer.file), 0);
+        assert_int_equal(end(&writer, nullptr), 0);
         assert_int_equal(read_all(fixture->path, &fault), i == 0 ? 2 : 1);
         assert_int_equal(fault.code, i == 0 ? 0 : FAULT_FAILED);
     }
@@ -271,16 +286,13 @@ static void impossible_header_is_refused_despite_a_good_checksum(void **state)
 static void failed_write_is_reported_at_the_end(void **state)
 {
     (void)state;
-    FILE *full = fopen("/dev/full", "wbe");
-    assert_non_null(full);
     struct backup_writer writer;
-    backup_begin(&writer, full, &source);
+    begin(&writer, "/dev/full", &source);
     backup_put(&writer, 0, (const uint8_t *)"x", 1, false);
     for (uint64_t offset = FIRST_OFFSET + 1; offset < source.end_offset; offset++) {
         backup_put(&writer, 0, (const uint8_t *)"x", 1, false);
     }
-    assert_int_equal(backup_end(&writer), -ENOSPC);
-    (void)fclose(full);
+    assert_int_equal(end(&writer, nullptr), -ENOSPC);
 }
 
 static struct config three_nodes(void)
@@ -404,12 +416,9 @@ static void write_state(struct fixture *fixture, const char *name, struct sessio
     backup_state_add(&state, &session);
     header.state = backup_kind_of(&state.header);
     backup_choose_format(&header, LEVEL_SERVED);
-    backup_begin(&writer, fopen(fixture->path, "w+be"), &header);
+    begin(&writer, fixture->path, &header);
     backup_put_state(&writer, &state);
-    assert_int_equal(backup_end(&writer), 0);
-    assert_int_equal(fseek(writer.file, 0, SEEK_SET), 0);
-    fixture->count = (uint32_t)fread(fixture->bytes, 1, sizeof fixture->bytes, writer.file);
-    assert_int_equal(fclose(writer.file), 0);
+    assert_int_equal(end(&writer, fixture), 0);
 }
 
 static void backup_names_its_log_and_tells_an_empty_state_from_a_missing_one(void **state)
@@ -420,9 +429,8 @@ static void backup_names_its_log_and_tells_an_empty_state_from_a_missing_one(voi
         struct backup_writer writer;
         struct fault fault;
         backup_choose_format(&header, LEVEL_FIRST);
-        backup_begin(&writer, fopen(fixture->path, "wbe"), &header);
-        assert_int_equal(backup_end(&writer), 0);
-        assert_int_equal(fclose(writer.file), 0);
+        begin(&writer, fixture->path, &header);
+        assert_int_equal(end(&writer, nullptr), 0);
         (void)read_all(fixture->path, &fault);
         assert_int_equal(fault.code, 0);
         assert_int_equal(reader.header.log_id, 77);
