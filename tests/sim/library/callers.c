@@ -39,10 +39,12 @@ void callers_note_outcome(struct library *library, const struct thole_completion
         model->of_early[writing->replicated % SIM_REPLICATED_MAX] = caller;
     }
     model->may_have_repeats |= thole_uncompared(library->client) > 0;
-    if (done->reason == THOLE_NONE || caller == 0 ||
-        !writing->records[writing->reported % SIM_PENDING_MAX].starts_call) {
+    /* A conditional call can also fail behind its first request. */
+    model->call_has_failed &= !writing->records[writing->reported % SIM_PENDING_MAX].starts_call;
+    if (done->reason == THOLE_NONE || caller == 0 || model->call_has_failed) {
         return;
     }
+    model->call_has_failed = true;
     model->shared_counts[caller]++;
     model->last_tag = done->tag;
     model->last_caller = caller;
