@@ -25,7 +25,8 @@ LOADS = {"read": "a read", "pipeline": "pipelined appends",
 def run_python(config: pathlib.Path, seconds: float, size: int, load: str, count: int) -> Any:
     import thole
     record, records = bytes(size), 0
-    with thole.Client(str(config), touch_memory=True) as log, log.tail(0) as tail:
+    with thole.Client(str(config), touch_memory=True) as log:
+        tail = log.tail(0)
         window = collections.deque(log.submit(record) for _ in range(count * (load == "pipeline")))
         if load == "tail":
             tail.bounds()

@@ -20,7 +20,7 @@ from .setup import Setup, alternate
 from .table import Figure, Goal, Table, ratios
 
 MIB = 1 << 20
-USUAL_MIB, QUICK_MIB = 160, 32  # Of the log. The records take half of it.
+USUAL_MIB, QUICK_MIB = 160, 64  # Of the log. The records take half of it.
 RECORD_OVERHEAD = 24
 USUAL, TENFOLD = "200 B", "200 B, ten times as many"
 SIZES = {"16 B": 16, USUAL: 200, "4 KiB": 4096, "1 MiB": MIB}

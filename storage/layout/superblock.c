@@ -102,8 +102,12 @@ int superblock_mark_unfinished(struct disk *disk, uint8_t *page)
 {
     const struct unfinished mark = {.magic = UNFINISHED_MAGIC, .version = LAYOUT_VERSION};
     layout_page_seal(page, &mark, sizeof mark);
-    return disk_write(disk, layout_superblock_at(UNFINISHED_SLOT, UNFINISHED_COPY), PAGE_BYTES,
-                      page);
+    return disk_write(disk, superblock_unfinished_at(), PAGE_BYTES, page);
+}
+
+uint64_t superblock_unfinished_at(void)
+{
+    return layout_superblock_at(UNFINISHED_SLOT, UNFINISHED_COPY);
 }
 
 static bool is_unfinished(const uint8_t *page)

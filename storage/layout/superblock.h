@@ -45,6 +45,9 @@ void superblock_encode(const struct superblock *superblock, uint8_t *page);
  * superblock copy that storage_format() writes replaces the mark. Returns 0 or -errno. */
 MUST_USE int superblock_mark_unfinished(struct disk *disk, uint8_t *page);
 
+/* Where the page of that mark is in the file. */
+uint64_t superblock_unfinished_at(void);
+
 /* Read all copies through `page` (PAGE_BYTES, page aligned) and choose the newest. Returns 0, or a
  * negative errno with `fault` set: not formatted, not a log, unfinished, a newer or older version,
  * or a slot without a valid copy. */

@@ -189,7 +189,7 @@ restore_node(struct restore *restore, const struct config_node *node, struct fau
     struct write_context context = {.restore = restore, .format = format_of(restore, node)};
     const struct log_source source = {
         .bytes = context.format.log_bytes,
-        .quick = true, /* restore_log_write() writes every block. */
+        .writes_all = true,
         .suffix = DISK_FILE_UNFINISHED,
         .write = write_log,
         .context = &context,

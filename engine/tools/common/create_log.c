@@ -216,9 +216,10 @@ int create_log_from(const char *path, const struct log_source *source, struct fa
     char part[PATH_MAX + NAME_MAX];
     (void)snprintf(part, sizeof part, "%s%s", path, device ? "" : source->suffix);
     int result = device ? 0 : disk_file_remove(part, fault);
-    if (result == 0) {
-        result = source->quick ? disk_file_allocate(part, source->bytes, fault)
-                               : disk_file_create(part, source->bytes, fault);
+    if (result == 0 && !(device && source->writes_all)) {
+        result = source->quick || source->writes_all
+                     ? disk_file_allocate(part, source->bytes, fault)
+                     : disk_file_create(part, source->bytes, fault);
     }
     if (result != 0) {
         return result;

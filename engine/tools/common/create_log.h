@@ -41,6 +41,7 @@ bool data_is_group_folder(const char *name);
 struct log_source {
     uint64_t bytes;
     bool quick;         /* Allocate the file, and write no zeros. */
+    bool writes_all;    /* `write` fills every block, and checks the size of a device. */
     const char *suffix; /* Of the file's name until the log is complete. */
     int (*write)(void *context, const char *path, struct fault *fault);
     void *context;

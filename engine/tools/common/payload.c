@@ -3,7 +3,6 @@
 #include "engine/tools/common/payload.h"
 
 #include "engine/base/assert.h"
-#include "engine/base/limits.h"
 #include "engine/base/min_max.h"
 #include "engine/base/text/name.h"
 #include "engine/base/text/plain_runs.h"
@@ -14,6 +13,13 @@
 
 constexpr uint32_t HEX_BYTES = 16; /* Per line. */
 constexpr uint32_t PIPE_BYTES = 65536;
+
+char payload_text[RECORD_JSON_BYTES_MAX];
+
+void payload_print_until(const char *end)
+{
+    (void)fwrite_unlocked(payload_text, 1, (size_t)(end - payload_text), stdout);
+}
 
 static bool is_printable(uint8_t byte)
 {
@@ -45,11 +51,10 @@ static bool is_printable(uint8_t byte)
 [[gnu::always_inline]] static inline void
 print_escaped(const uint8_t *bytes, uint32_t count, plain_runs_handler *escape)
 {
-    static char text[4 * LARGE_RECORD_BYTES_MAX + PLAIN_RUNS_BLOCK_BYTES];
     ASSERT(count <= LARGE_RECORD_BYTES_MAX);
-    struct plain_runs copy = {bytes, bytes + count, text};
+    struct plain_runs copy = {bytes, bytes + count, payload_text};
     (void)plain_runs_copy(&copy, '\\', escape);
-    (void)fwrite_unlocked(text, 1, (size_t)(copy.to - text), stdout);
+    payload_print_until(copy.to);
 }
 
 void payload_print_in_bulk(void)
@@ -75,9 +80,11 @@ void payload_print_text(const uint8_t *bytes, uint32_t count)
 void payload_print_hex(const uint8_t *bytes, uint32_t count)
 {
     for (uint32_t at = 0; at < count; at += HEX_BYTES) {
-        char line[sizeof "    123456   ||\n" + 4 * HEX_BYTES];
         const uint32_t shown = min_u32(count - at, HEX_BYTES);
-        char *to = put_hex(put_word(line, "    "), at, at >> 20 != 0 ? 6 : at >> 16 != 0 ? 5 : 4);
+        char *to = put_hex(put_word(payload_text, "    "), at,
+                           at >> 20 != 0   ? 6
+                           : at >> 16 != 0 ? 5
+                                           : 4);
         to = put_word(to, " ");
         for (uint32_t i = 0; i < HEX_BYTES; i++) {
             to = i < shown ? put_hex(put_word(to, " "), bytes[at + i], 2) : put_word(to, "   ");
@@ -86,6 +93,6 @@ void payload_print_hex(const uint8_t *bytes, uint32_t count)
         for (uint32_t i = 0; i < shown; i++) {
             *to++ = (char)(is_printable(bytes[at + i]) ? bytes[at + i] : '.');
         }
-        (void)fwrite_unlocked(line, 1, (size_t)(put_word(to, "|\n") - line), stdout);
+        payload_print_until(put_word(to, "|\n"));
     }
 }

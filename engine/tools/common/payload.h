@@ -2,7 +2,13 @@
 #ifndef ENGINE_TOOLS_COMMON_PAYLOAD_H
 #define ENGINE_TOOLS_COMMON_PAYLOAD_H
 
-#include <stdint.h>
+#include "engine/tools/common/record_json.h"
+
+/* The room for the text of one record, in any form. Each function below overwrites it. */
+extern char payload_text[RECORD_JSON_BYTES_MAX];
+
+/* Print that text to stdout. */
+void payload_print_until(const char *end);
 
 /* Give stdout a buffer as large as a pipe. Call it before the first output. */
 void payload_print_in_bulk(void);

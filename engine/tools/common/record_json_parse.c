@@ -355,7 +355,7 @@ static const char *check_members(const struct parse *parse)
     }
     at = read_object(&parse, at);
     if (at != nullptr && at < parse.end) {
-        at = refuse(&parse, at, "follows the object. Only a line feed separates objects");
+        at = refuse(&parse, at, "follows the object. Put each object on a line of its own");
     }
     if (at != nullptr) {
         return check_members(&parse);

@@ -1,6 +1,6 @@
 /* cmd_log_dump.c: `thole log dump`: print every entry of a log with its records, also after damage.
  */
-#define _DEFAULT_SOURCE /* fwrite_unlocked() */
+#define _DEFAULT_SOURCE /* putchar_unlocked() */
 #include "engine/base/text/name.h"
 #include "engine/base/text/put.h"
 #include "engine/tools/common/command.h"
@@ -128,16 +128,11 @@ static void print_refused(const struct session_refused *body)
            body->count == 1 ? "" : "s", body->tail_offset);
 }
 
-static void print_until(const char *text, const char *end)
-{
-    (void)fwrite_unlocked(text, 1, (size_t)(end - text), stdout);
-}
-
 /* `offset` counts only for an append: other records have none. */
 static void print_label(const struct record_header *record, uint64_t offset)
 {
     constexpr size_t COLUMN = 10;
-    char text[128];
+    char *text = payload_text;
     char *to = put_word(memset(text, ' ', COLUMN), "  ");
     to = record->kind == RECORD_APPEND ? put_decimal(to, offset)
                                        : put_word(to, record_kind_name(record->kind));
@@ -147,7 +142,7 @@ static void print_label(const struct record_header *record, uint64_t offset)
         to = put_hex(put_word(to, "(session "), record->session, digit_count);
         to = put_word(put_decimal(put_word(to, ", sequence "), record->sequence), ") ");
     }
-    print_until(text, record->continues != 0 ? put_word(to, "(batch continues) ") : to);
+    payload_print_until(record->continues != 0 ? put_word(to, "(batch continues) ") : to);
 }
 
 static void print_record(struct dump *dump, const struct record_header *record, uint64_t offset)
@@ -207,8 +202,7 @@ static json_t *meaning_json(const struct dump *dump, const struct record_header 
 static void
 print_record_json(struct dump *dump, const struct record_header *record, uint64_t offset)
 {
-    static char text[RECORD_JSON_BYTES_MAX];
-    char *to = put_word(put_word(text, dump->separator), "{\"kind\":\"");
+    char *to = put_word(put_word(payload_text, dump->separator), "{\"kind\":\"");
     to = put_word(put_word(to, record_kind_name(record->kind)), "\",\"offset\":");
     to = record->kind == RECORD_APPEND ? put_decimal(to, offset) : put_word(to, "null");
     if (record->session != 0) {
@@ -218,7 +212,7 @@ print_record_json(struct dump *dump, const struct record_header *record, uint64_
         to = put_word(to, ",\"session\":null,\"sequence\":null");
     }
     to = record->continues != 0 ? put_word(to, ",\"continues\":true,") : put_word(to, ",");
-    print_until(text, record_json_put_data(to, dump->payload, record->bytes));
+    payload_print_until(record_json_put_data(to, dump->payload, record->bytes));
     json_t *meaning = record->kind != RECORD_APPEND ? meaning_json(dump, record) : nullptr;
     if (meaning != nullptr) {
         putchar(',');

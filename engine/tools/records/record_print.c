@@ -60,12 +60,10 @@ void record_print_sequences(void)
 
 static void print_json(const struct thole_item *record)
 {
-    static char line[RECORD_JSON_BYTES_MAX];
     const uint64_t fingerprint =
         output.has_fingerprints ? thole_fingerprint(record->time_ns, record->data, record->bytes)
                                 : THOLE_NO_FINGERPRINT;
-    const char *end = record_json_put_line(line, &output.printer, record, fingerprint);
-    (void)fwrite_unlocked(line, 1, (size_t)(end - line), stdout);
+    payload_print_until(record_json_put_line(payload_text, &output.printer, record, fingerprint));
 }
 
 void record_print(const struct thole_item *record)

@@ -6,6 +6,7 @@ import os
 import select
 import socket
 from pathlib import Path
+import subprocess
 
 import harness
 from harness.library import thole
@@ -141,6 +142,16 @@ class Causes(Records):
         self.assertEqual(self.made.append(b"\n\n", "--from-json", "--atomic"), [])
         done = run("append", "-c", self.made.path, "--from-json", stdin=text + b"wrong\n")
         self.assert_ran(done, 1, "line 6 is not", "lines 1 to 4 are", "line 6 and those after")
+
+    def test_a_message_names_the_stored_lines_although_many_later_ones_are_decoded(self):
+        with subprocess.Popen([harness.THOLE, "append", "-c", self.made.path, "--from-json",
+                               "--timeout", "2s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE, bufsize=0, pipesize=1 << 20) as append:
+            append.stdin.write(b'{"data":""}\n' * 3)
+            self.assertEqual([int(append.stdout.readline()) for _ in range(3)], [0, 1, 2])
+            self.node.pause()
+            append.stdin.write(b'{"data":""}\n\n' * 70000)
+            self.assertIn(b"lines 1 to 3 are in the log", append.communicate()[1])
 
 
 if __name__ == "__main__":

@@ -126,7 +126,7 @@ static void a_refusal_names_its_cause(void **)
         {"{\"x\":1.}", "byte 8 is no digit"},
         {"{\"x\":[1}", "byte 8 is neither a comma nor"},
         {"{\"data\":\"a\",\"data\":\"a\"}", "has a key twice"},
-        {"{\"data\":\"a\"}\r{\"data\":\"b\"}", "Only a line feed separates"},
+        {"{\"data\":\"a\"}\r{\"data\":\"b\"}", "a line of its own"},
         {"{\"data\":1}", "needs a string"},
         {"{\"data\":\"\",\"continues\":1}", "neither true nor false"},
         {"{\"data_base64\":\"a-b_\"}", "not Base64"},
