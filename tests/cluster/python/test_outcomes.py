@@ -98,8 +98,10 @@ class Outcomes(OneNode):
     @on_a_loop
     async def test_the_flush_of_another_task_hides_no_failure(self):
         async with thole.AsyncClient(self.made.path) as log:
+            async def flush_in_another_task():
+                return await log.flush(check=False)
             await log.submit(b"x", expect=7)
-            self.assertEqual([await asyncio.create_task(log.flush(check=False)),
+            self.assertEqual([await asyncio.create_task(flush_in_another_task()),
                               await log.flush(check=False), await log.flush()], [1, 1, 0])
 
     def test_an_append_whose_client_another_thread_closes_is_unknown(self):

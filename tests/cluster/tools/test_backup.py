@@ -441,12 +441,15 @@ class Backups(Records):
         harness.need_programs("strace")
         made, _ = self.healthy(count=1, size="32MiB")
         streamed, named = (os.path.join(made.folder, name) for name in ("streamed", "named"))
-        for end, call, output, path in (9000, "write", named, named), (18000, "dup", "-", streamed):
+        # It stops when its thread gets the first block, or when it asks if stdout is a terminal.
+        for end, call, output, path in [(9000, "write", named, named),
+                                        (18000, "ioctl", "-", streamed)]:
             self.append(made, 9000)
             trace = Path(made.folder, call)
             with open(streamed, "wb") as stdout:
                 copy = self.enterContext(subprocess.Popen(
                     ["strace", "-D", "-o", trace, "-e", f"inject={call}:signal=STOP:when=1",
+                     *(["-P", streamed] if output == "-" else []),
                      harness.THOLE, "backup", "-c", made.path, "-o", output],
                     stdout=stdout, stderr=subprocess.PIPE, text=True))
             self.addCleanup(copy.kill)

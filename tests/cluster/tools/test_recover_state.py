@@ -118,8 +118,8 @@ class Kept(State):
         trace = Path(self.path("trace"))
         with open(self.path("streamed"), "wb") as stdout:  # It has its end when it opens stdout.
             copy = self.enterContext(subprocess.Popen(
-                ["strace", "-D", "-o", trace, "-e", "inject=dup:signal=STOP:when=1", harness.THOLE,
-                 "backup", "-c", old.path], stdout=stdout))
+                ["strace", "-D", "-o", trace, "-e", "inject=ioctl:signal=STOP:when=1", "-P",
+                 stdout.name, harness.THOLE, "backup", "-c", old.path], stdout=stdout))
         self.addCleanup(copy.kill)
         old.wait(lambda: trace.exists() and "stopped by" in trace.read_text(), "it stops")
         old.append(["3", "4"], "--session", "orders")
