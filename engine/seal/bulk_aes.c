@@ -5,7 +5,6 @@
 
 #include <dlfcn.h>
 #include <intel-ipsec-mb.h>
-#include <pthread.h>
 
 #define LIBRARY_NAME (IMB_VERSION_NUM < 0x20000 ? "libIPSec_MB.so.1" : "libIPSec_MB.so.2")
 
@@ -34,23 +33,15 @@ static struct bulk_aes find_functions(void *library)
     return found;
 }
 
-static struct bulk_aes functions;
-
-static void load(void)
-{
-    void *library = dlopen(LIBRARY_NAME, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
-    if (library != NULL) {
-        functions = find_functions(library);
-        (void)dlclose(library);
-    }
-}
-
-/* A manager takes half as long as a handshake, so the clients of a process share its result. */
 struct bulk_aes bulk_aes_load(void)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, load);
-    return functions;
+    struct bulk_aes found = {0};
+    void *library = dlopen(LIBRARY_NAME, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
+    if (library != NULL) {
+        found = find_functions(library);
+        (void)dlclose(library);
+    }
+    return found;
 }
 
 const char *bulk_aes_package(void)
