@@ -2,7 +2,7 @@
 forbid.py ERROR COMMAND..., where ERROR is ENOSYS or EPERM; or for which reads that begin at an
 offset of a file fail: forbid.py EIO@OFFSET COMMAND..., or never end: forbid.py HANG@OFFSET
 COMMAND...; or whose submits to an io_uring never return: forbid.py HANG@submit COMMAND...; or
-which gets SIGSTOP at its first pwrite() once a file exists: forbid.py STOP@PATH COMMAND...; or
+which gets SIGSTOP at its first fsync() once a file exists: forbid.py STOP@PATH COMMAND...; or
 whose thread T never returns from io_uring once FOLDER/T exists: forbid.py HOLD@FOLDER COMMAND....
 Its process id is the command's."""
 import ctypes
@@ -20,7 +20,7 @@ SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_USER_NOTIF = 0x7fff0000, 0x000
 SECCOMP = 317 if platform.machine() == "x86_64" else 277
 IO_URING_SETUP, IO_URING_ENTER = 425, 426  # On every architecture.
 PREADV2 = 327 if platform.machine() == "x86_64" else 286
-PWRITE = 18 if platform.machine() == "x86_64" else 68
+FSYNC = 74 if platform.machine() == "x86_64" else 82
 NOTIF_RECV, NOTIF_SEND, NOTIF_BYTES, NOTIF_FLAG_CONTINUE = 0xc0502100, 0xc0182101, 80, 1
 OFFSET_AT = 40  # Of its fourth argument, of which the low half is enough here.
 LOAD, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06  # The call's number stands at offset 0.
@@ -75,7 +75,7 @@ def forbid(verdict, offset=None, path=None):
     if offset == "submit":
         checks[1].value = IO_URING_ENTER
     elif path is not None:
-        checks[1].value = PWRITE
+        checks[1].value = FSYNC
     elif offset is not None:
         checks = [Instruction(LOAD, 0, 0, 0), Instruction(JUMP_IF_EQUAL, 0, 3, PREADV2),
                   Instruction(LOAD, 0, 0, OFFSET_AT), Instruction(JUMP_IF_EQUAL, 0, 1, offset)]
