@@ -61,7 +61,7 @@ plain_runs_copy(struct plain_runs *copy, int8_t quote, plain_runs_handler *handl
     }
     while (copy->at < copy->end) {
         const uint8_t byte = *copy->at;
-        if (byte >= ' ' && byte < 0x7f && byte != '\\' && byte != quote) {
+        if (byte >= ' ' && byte < 0x7f && byte != '\\' && byte != (uint8_t)quote) {
             *copy->to++ = (char)*copy->at++;
         } else if (!handle(copy)) {
             return false;

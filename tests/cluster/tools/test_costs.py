@@ -1,6 +1,5 @@
 """What the ways in and out of a log cost, in instructions, commits, calls and bytes."""
 import json
-import pathlib
 import re
 
 import harness
