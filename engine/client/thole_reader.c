@@ -141,18 +141,6 @@ copy_range(struct thole *client, const struct thole_range *given, struct thole_r
     return 0;
 }
 
-/* A program that sets only `last` or since_ns leaves 0 in `from`, and does not mean that offset. */
-static uint64_t find_origin(const struct thole_range *range)
-{
-    if (range->from != 0) {
-        return range->from;
-    }
-    if (range->last != 0) {
-        return THOLE_END;
-    }
-    return range->since_ns != 0 ? THOLE_START : 0;
-}
-
 int thole_reader_open(struct thole *client,
                       const struct thole_range *range,
                       struct thole_reader **reader)
@@ -174,7 +162,9 @@ int thole_reader_open(struct thole *client,
     client->spare_count--;
     memset(opened, 0, offsetof(struct thole_reader, fetch));
     record_queue_init(&opened->queue, known.large ? &opened->large->queue : NULL);
-    known.from = find_origin(&known);
+    if (known.from == 0 && known.since_ns != 0) { /* A program that sets only the time. */
+        known.from = THOLE_START;
+    }
     opened->client = client;
     opened->range = known;
     opened->stale_name = "range.stale";

@@ -215,6 +215,9 @@ func (s *reading) pop() (Record, *Error) {
 }
 
 func (s *reading) open(o *owner, span Range) {
+	if span.From == 0 && span.Last != 0 {
+		span.From = End
+	}
 	native := C.struct_thole_range{
 		size:           C.sizeof_struct_thole_range,
 		from:           C.uint64_t(span.From),

@@ -42,10 +42,9 @@ def range_of(start: Optional[int], count: int, last: int, *, follow: bool, node:
     until_ns = 0 if until is None else nanoseconds(until)
     if since_ns > until_ns > 0:
         raise InvalidValue(errno.EINVAL, "`since` is later than `until`")
-    last = number_of("last", last, UINT64_MAX)
-    return _native.Range(  # For libthole `last` before the offset 0 counts from the end.
+    return _native.Range(
         ctypes.sizeof(_native.Range), start if start in (START, END) else number_of("start", start),
-        0 if start == 0 else last, number_of("count", count, UINT64_MAX), since_ns,
+        number_of("last", last, UINT64_MAX), number_of("count", count, UINT64_MAX), since_ns,
         until_ns, number_of("node", node, NODE_ID_MAX), flag_of("follow", follow),
         flag_of("linearizable", linearizable), large=True, stale=flag_of("stale", stale),
         accept_trimmed=flag_of("accept_trimmed", accept_trimmed))

@@ -77,9 +77,7 @@ open_reader(struct library *library, struct library_reader *reader, struct thole
     if (thole_reader_open(library->client, &range, &reader->handle) != 0) {
         sim_violation(library->sim, "%s", thole_error_text(library->client));
     }
-    if (range.last != 0 && range.from == 0) {
-        reader->range.from = THOLE_END;
-    } else if (range.since_ns != 0 && range.from == 0) {
+    if (range.since_ns != 0 && range.from == 0) {
         reader->range.from = THOLE_START;
     }
 }

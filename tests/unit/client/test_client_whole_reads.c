@@ -228,19 +228,21 @@ static void read_of_a_trimmed_period_fails_unless_it_accepts_that(void **state)
     }
 }
 
-static void range_with_only_last_or_since_means_the_same_after_a_trim(void **)
+static void range_with_last_or_since_means_the_same_after_a_trim(void **)
 {
     const uint32_t count = 2 * SEGMENT_BYTES_MIN / THOLE_RECORD_BYTES_MAX;
     append(count, THOLE_RECORD_BYTES_MAX);
     pass(NS_PER_SEC);
     const uint64_t since_ns = wall_ns() - NS_PER_SEC / 2;
     append(5, 1);
+    /* A saved offset may be 0. */
+    expect_read((struct thole_range){.from = 0, .last = 3}, count + 5, 0);
     for (uint64_t i = 0, start = 0; i < 2; i++) {
-        expect_read((struct thole_range){.last = 3}, 3, 0);
+        expect_read((struct thole_range){.from = THOLE_END, .last = 3}, 3, 0);
         expect_read((struct thole_range){.from = THOLE_START, .last = 3}, count + 5 - start, 0);
         expect_read((struct thole_range){.from = count + 4, .last = 3}, 4, 0);
         expect_read((struct thole_range){.since_ns = since_ns}, 5, 0);
-        expect_read((struct thole_range){.last = 7, .since_ns = since_ns}, 5, 0);
+        expect_read((struct thole_range){.from = THOLE_END, .last = 7, .since_ns = since_ns}, 5, 0);
         start = trim(count);
         assert_int_not_equal(start, 0);
     }
@@ -331,7 +333,7 @@ static void running_tail_needs_no_confirmation(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(range_with_only_last_or_since_means_the_same_after_a_trim,
+        cmocka_unit_test_setup_teardown(range_with_last_or_since_means_the_same_after_a_trim,
                                         open_world, close_world),
         cmocka_unit_test_setup_teardown(read_from_a_lagging_node_ends_early_only_if_it_is_stale,
                                         open_world, close_world),
