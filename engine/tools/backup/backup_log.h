@@ -16,19 +16,26 @@ struct backup_log {
     bool keeps_state; /* Set by the caller: the backup gets any state of clients. */
     struct offline offline;
     struct log_replay replay; /* With `keeps_state`. */
+    struct recover_visitor visitor;
+    const char *path;
     struct backup_output output;
+    struct fault output_fault; /* A fault of the log comes first, so this one waits for the end. */
     struct backup_writer writer;
     uint64_t uncommitted_count;       /* Records that are not known to be committed. */
     struct backup_state_header state; /* The summary of the copy's; zero without `keeps_state`. */
 };
 
-/* Open the log in the folder or on the device `data`. The caller closes it with offline_close().
- * Returns 0, or -errno, with nothing open. */
-MUST_USE int backup_log_open(struct backup_log *backup, const char *data, struct fault *fault);
-
-/* Copy the records before any damage to `path`; "-" is stdout. Without `replace` an existing backup
- * that may hold more is kept. Returns 0 or -errno. */
+/* Read the log in the folder or on the device `data`, and begin to copy the records before any
+ * damage to `path`. "-" is stdout, and with nullptr there is no copy. Returns 0, or -errno, with
+ * nothing open. */
 MUST_USE int
-backup_log_copy(struct backup_log *backup, const char *path, bool replace, struct fault *fault);
+backup_log_open(struct backup_log *backup, const char *data, const char *path, struct fault *fault);
+
+/* Complete the copy. Without `replace` an existing backup that may hold more is kept. Returns 0 or
+ * -errno. */
+MUST_USE int backup_log_finish(struct backup_log *backup, bool replace, struct fault *fault);
+
+/* Close the log, and delete an unfinished copy. Returns 0 or -errno. */
+int backup_log_close(struct backup_log *backup, struct fault *fault);
 
 #endif

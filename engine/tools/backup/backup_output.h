@@ -75,7 +75,12 @@ MUST_USE int backup_output_open(struct backup_output *output,
                                 const struct backup_extent *extent,
                                 struct fault *fault);
 
-/* The same for a piece of an archive, which the group may read too. */
+/* That check alone, for a caller that learns the extent while it writes. */
+MUST_USE int backup_output_check_replaced(const char *path,
+                                          const struct backup_extent *extent,
+                                          struct fault *fault);
+
+/* Like backup_output_open() for a piece of an archive, which the group may read too. */
 MUST_USE int
 backup_output_open_piece(struct backup_output *output, const char *path, struct fault *fault);
 

@@ -67,17 +67,17 @@ static int back_up_group(void *arguments)
     backup->log.keeps_state = !backup->flags.drops_state;
     backup->data = group_logs_enter(backup->data);
     if (folder_groups_check(&backup->groups, backup->data, &fault) != 0 ||
-        backup_log_open(&backup->log, backup->data, &fault) != 0) {
+        backup_log_open(&backup->log, backup->data, backup->flags.path, &fault) != 0) {
         return command_fail(&fault);
     }
     int code = 0;
-    if (backup_log_copy(&backup->log, backup->flags.path, backup->flags.replace, &fault) == 0) {
+    if (backup_log_finish(&backup->log, backup->flags.replace, &fault) == 0) {
         code = print_summary(backup);
     }
     if (code == 0 && !recover_is_whole(&backup->log.offline.found)) {
         code = FAULT_FAILED;
     }
-    return offline_close(&backup->log.offline, &fault) != 0 ? command_fail(&fault) : code;
+    return backup_log_close(&backup->log, &fault) != 0 ? command_fail(&fault) : code;
 }
 
 static int log_backup_run(void *arguments)

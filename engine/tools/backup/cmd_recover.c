@@ -115,7 +115,7 @@ static int copy_best(void *arguments)
     source->keeps_state = !command->flags.drops_state;
     if (restore_load_config(&command->config, &command->arguments, &fault) != 0 ||
         survivors_choose(&command->survivors, best, &fault) != 0 ||
-        backup_log_open(source, best, &fault) != 0) {
+        backup_log_open(source, best, command->flags.path, &fault) != 0) {
         return command_fail(&fault);
     }
     int result = check_config(command, &fault);
@@ -123,9 +123,9 @@ static int copy_best(void *arguments)
         result = check_survivor(command, &fault);
     }
     if (result == 0) {
-        result = backup_log_copy(source, command->flags.path, command->flags.replace, &fault);
+        result = backup_log_finish(source, command->flags.replace, &fault);
     }
-    return offline_close(&source->offline, &fault) != 0 || result != 0 ? command_fail(&fault) : 0;
+    return backup_log_close(source, &fault) != 0 || result != 0 ? command_fail(&fault) : 0;
 }
 
 static void print_losses(const struct recover_command *command, FILE *out)

@@ -48,15 +48,18 @@ static void visit_entry(void *context, const uint8_t *entry)
         replicated_append(&replay->replicated, entry, NULL);
         sessions_commit(&replay->replicated.sessions, entry_header_of(entry)->index);
     }
+    replay->next->entry(replay->next->context, entry);
 }
 
 int log_replay_open(struct log_replay *replay,
                     struct offline *offline,
                     const char *data,
+                    const struct recover_visitor *next,
                     struct fault *fault)
 {
     *replay = (struct log_replay){
         .visitor = {.entry = visit_entry, .snapshot = visit_snapshot, .context = replay},
+        .next = next,
         .offline = offline,
     };
     if (offline_open(offline, data, &replay->visitor, replicated_memory_bytes(), fault) == 0 &&

@@ -12,6 +12,7 @@
 
 struct log_replay {
     struct recover_visitor visitor;
+    const struct recover_visitor *next; /* It gets the entries too. */
     struct offline *offline;
     struct replicated_state replicated; /* In the memory of `offline`. */
     bool has_begun;
@@ -23,6 +24,7 @@ struct log_replay {
 MUST_USE int log_replay_open(struct log_replay *replay,
                              struct offline *offline,
                              const char *data,
+                             const struct recover_visitor *next,
                              struct fault *fault);
 
 /* Whether the log may lack state that its cluster had when it wrote the log's last entry. */

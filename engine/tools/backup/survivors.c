@@ -77,7 +77,7 @@ static int examine(const char *path, struct candidate *candidate, struct fault *
     static struct backup_log log; /* Large. */
     const struct recovery *found = &candidate->found;
     log.keeps_state = true;
-    if (backup_log_open(&log, path, fault) != 0) {
+    if (backup_log_open(&log, path, nullptr, fault) != 0) {
         return fault_errno(fault);
     }
     *candidate = (struct candidate){log.offline.found, log_replay_is_partial(&log.replay)};
@@ -86,7 +86,7 @@ static int examine(const char *path, struct candidate *candidate, struct fault *
             " of term %" PRIu64 "%s\n",
             name_shown(path).text, found->node, found->start.offset, found->next_offset,
             found->last.index, found->last.term, recover_is_whole(found) ? "" : ", then damaged");
-    return offline_close(&log.offline, fault);
+    return backup_log_close(&log, fault);
 }
 
 static bool is_better(const struct candidate *one, const struct candidate *other)

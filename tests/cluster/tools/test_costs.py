@@ -59,7 +59,7 @@ class Costs(cluster.Light):
         self.assertLess(self.transfers("backup", "-c", made.path, "-o", "b")["syscw"], 200)
         self.assertLess(self.transfers("backup", "--verify", "b")["syscr"], 500)
         made.stop()
-        for words in ["ls"], ["dump", "--from", "20", "--to", "30"]:
+        for words in ["ls"], ["dump", "--from", "20", "--to", "30"], ["backup", "-o", "c"]:
             self.assertLess(self.transfers("log", *words, made[1].data)["rchar"], 56 * MIB, words)
         new = renamed(self.cluster(1, groups=1, size="48MiB"))
         self.assertIn(self.transfers("restore", "b", "-c", new.path)["wchar"],
