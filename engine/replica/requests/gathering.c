@@ -50,6 +50,7 @@ void gathering_note_records(struct gathering *gathering, uint32_t count, uint64_
 {
     const uint32_t returned_count =
         now_ns < gathering->due_ns ? min_u32(count, gathering->awaited_count) : 0;
+    gathering->request_count++;
     gathering->pending_count += count;
     gathering->awaited_count -= returned_count;
     gathering->other_count += count - returned_count;
@@ -60,7 +61,8 @@ void gathering_note_records(struct gathering *gathering, uint32_t count, uint64_
 
 /* Whether the missing and the further records were few, and the last third of the round was quiet.
  * A small group of clients may have had this round, so all pending records are a measure too. A
- * lone client gains nothing from the gathering, and would only delay the records of others. */
+ * lone client gains nothing from the gathering, however many records its request has. It would
+ * only wait for itself, and delay the records of others. */
 static bool had_waiting_clients(const struct gathering *gathering, uint64_t now_ns)
 {
     const uint64_t odd_count = (uint64_t)gathering->awaited_count + gathering->other_count;
@@ -68,7 +70,7 @@ static bool had_waiting_clients(const struct gathering *gathering, uint64_t now_
             4 * odd_count <= gathering->pending_count) &&
            3 * (gathering->returned_ns - gathering->committed_ns) <=
                2 * (now_ns - gathering->committed_ns) &&
-           gathering->pending_count > 1;
+           gathering->request_count > 1;
 }
 
 /* A trial gives all trust in advance, which three odd rounds use up. */
@@ -111,6 +113,7 @@ void gathering_note_commit(struct gathering *gathering, const struct gathering_c
     gathering->committed_ns = now_ns;
     ASSERT(gathering->pending_count >= commit->record_count);
     gathering->pending_count -= commit->record_count;
+    gathering->request_count = gathering->pending_count == 0 ? 0 : gathering->request_count;
     gathering->answered_count += commit->record_count;
     gathering->awaited_count += commit->record_count;
     await_next(gathering, now_ns);

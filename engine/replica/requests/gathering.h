@@ -21,6 +21,7 @@
 struct gathering {
     uint32_t trust;
     uint32_t pending_count;  /* The records that are not committed yet. */
+    uint32_t request_count;  /* Since there were none of them. */
     uint32_t answered_count; /* The records that the commits of this round have answered, ... */
     uint32_t awaited_count;  /* ... less those that have come back in time. */
     uint32_t other_count;    /* The further records of this round. */

@@ -68,7 +68,8 @@ struct application_config {
     enum thole_ack ack;
     bool has_own_name; /* Its session is named after its endpoint. */
     uint32_t record_bytes;
-    uint32_t batch_records; /* A bulk writer appends batches of this many records; 0: none. */
+    uint32_t batch_records; /* A writer appends batches of this many records; 0: none. */
+    uint32_t batch_spread;  /* Each has up to this many more. */
     double records_per_s;   /* Poisson arrivals; 0: a writer waits for each outcome, ... */
     uint64_t pause_ns;      /* ... and then this long. */
     bool varies_pause;      /* Its pauses are exponentially distributed instead. */

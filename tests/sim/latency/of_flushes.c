@@ -103,6 +103,20 @@ static void threads_share_a_client(struct sim *sim)
     expect(sim, "p50 of 64 records in flight", client, 50, 135);
 }
 
+static void batches_vary(struct sim *sim)
+{
+    struct application_config config = {
+        .kind = APPLICATION_WRITER, .batch_records = 15, .batch_spread = 10};
+    const struct crowd lone = start(sim, 1, config);
+    measure(sim, 200);
+    expect(sim, "the longest commit of one writer of 15 to 25 records", lone, 100, 110);
+    crowd_stop(lone);
+    config.batch_records = 5;
+    const struct crowd four = start(sim, 4, config);
+    measure(sim, 200);
+    expect(sim, "p50 of four writers of 5 to 15 records", four, 50, 125);
+}
+
 /* The others must not wait long for a client that has stopped, or for one that begins. */
 static void clients_stop(struct sim *sim)
 {
@@ -229,6 +243,7 @@ const struct latency_event latency_events_of_flushes[] = {
     {"flush_is_short", clients_wait, prepare_short_flush},
     {"flush_is_long", clients_wait, prepare_long_flush_with_five_nodes_and_keys},
     {"flush_serves_threads_of_one_client", threads_share_a_client, prepare},
+    {"flush_meets_batches_that_vary", batches_vary, prepare},
     {"flush_outlasts_clients_that_stop", clients_stop, prepare},
     {"flush_meets_clients_that_pause", clients_pause, prepare},
     {"flush_is_short_for_its_clients", clients_return_late, prepare_short_flush},

@@ -131,6 +131,27 @@ static void gathering_needs_flushes_several_clients_and_many_rounds(void **state
     assert_true(gathering_is_on(&gate.gathering));
 }
 
+static void send_batch(uint32_t record_count)
+{
+    entry.now_ns += RETURN_NS;
+    entry.opened_ns = entry.now_ns;
+    entry.record_count = record_count;
+    entry.body_bytes = 280 * record_count;
+    gate_note_records(&gate, record_count, entry.now_ns);
+}
+
+static void lone_writer_of_batches_is_never_held(void **)
+{
+    begin(true);
+    wait_in_rounds(CLIENTS, ROUNDS); /* These clients leave. */
+    for (uint32_t i = 0; i < 4 * ROUNDS; i++) {
+        send_batch(CLIENTS - (i % ROUNDS == ROUNDS - 1));
+        assert_int_equal(hold_ns(), 0);
+        seal();
+        commit(TURN_NS);
+    }
+}
+
 /* In how many rounds of an open loop the gate gathers. Each commit is followed by as many records
  * as it has answered, but they never pause. */
 static uint32_t count_gathered(uint64_t turn_ns, uint32_t round_count)
@@ -200,6 +221,7 @@ int main(void)
         cmocka_unit_test(record_that_has_waited_for_two_turns_waits_for_no_client),
         cmocka_unit_test(second_entry_needs_idle_disks_unless_it_is_early_or_follows_bulk),
         cmocka_unit_test(gathering_needs_flushes_several_clients_and_many_rounds),
+        cmocka_unit_test(lone_writer_of_batches_is_never_held),
         cmocka_unit_test(only_short_turns_have_trials_which_become_rare),
         cmocka_unit_test(gathering_outlasts_two_odd_rounds_but_not_three),
         cmocka_unit_test(clients_that_fill_several_entries_end_the_gathering),
