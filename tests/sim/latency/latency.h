@@ -15,6 +15,7 @@
  *     of_worlds.c    paths that a seed draws           network.c      rings, queues and policers
  *     of_sites.c     a rack, a lab and cloud zones     of_clouds.c    fixed points of the zones
  *     of_steady.c    the sites while nothing fails   of_flushes.c   disks that merge flushes
+ *     of_windows.c   more and more records in flight
  */
 #ifndef TESTS_SIM_LATENCY_LATENCY_H
 #define TESTS_SIM_LATENCY_LATENCY_H
@@ -41,6 +42,7 @@ extern const struct latency_event latency_events_of_crowds[];
 extern const struct latency_event latency_events_of_pipeline[];
 extern const struct latency_event latency_events_of_early[];
 extern const struct latency_event latency_events_of_flushes[];
+extern const struct latency_event latency_events_of_windows[];
 extern const struct latency_event latency_events_of_large[];
 extern const struct latency_event latency_events_of_paths[];
 extern const struct latency_event latency_events_of_worlds[];

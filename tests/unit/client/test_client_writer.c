@@ -325,6 +325,24 @@ static void conditional_call_fills_a_window_that_grows(void **)
     writers_end(f);
 }
 
+/* Some of these counts exceed the window by so little that all their parts leave at once. */
+static void window_that_divides_the_waiting_records_grows(void **)
+{
+    for (uint32_t count = 100; count < 400; count += 10) {
+        struct writers *f = writers_begin(1);
+        const struct writer_counters *counters = writer_counters(f->authors[0].writer);
+        uint32_t divided_count = 0;
+        for (uint32_t turn = 0; turn < 5; turn++) {
+            const uint64_t before = counters->requests_sent;
+            assert_int_equal(writers_append(f, 0, count), count);
+            writers_finish(f);
+            divided_count += counters->requests_sent - before > 1;
+        }
+        assert_in_range(divided_count, 0, 2); /* Each one doubles the window. */
+        writers_end(f);
+    }
+}
+
 /* ---- Timeouts. ---- */
 
 static void timeout_makes_sent_records_unknown_and_others_unsent(void **state)
@@ -487,6 +505,7 @@ int main(void)
         cmocka_unit_test(writer_that_stops_at_a_failed_condition_sends_no_later_records),
         cmocka_unit_test(conditions_of_a_call_with_several_requests_hold),
         cmocka_unit_test(conditional_call_fills_a_window_that_grows),
+        cmocka_unit_test(window_that_divides_the_waiting_records_grows),
         cmocka_unit_test(timeout_makes_sent_records_unknown_and_others_unsent),
         cmocka_unit_test(records_are_unsent_without_a_leader),
         cmocka_unit_test(unknown_leader_is_reported),
