@@ -1,10 +1,12 @@
 /* of_windows.c: events in which one writer keeps more and more records in flight. */
 #include "tests/sim/latency/latency.h"
 
+#include "engine/base/entry.h"
 #include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
 
-constexpr uint32_t IN_FLIGHT_BYTES_MAX = 24 * 1024;
+/* With their headers such records fill one entry. A second entry takes a flush of its own. */
+constexpr uint32_t IN_FLIGHT_BYTES_MAX = 58 * 1024;
 
 static void prepare_flushes(struct sim_swarm *swarm)
 {
@@ -40,7 +42,7 @@ static void in_flight_rises(struct sim *sim)
                  {"the same with 1 KiB", 1024},
                  {"the same with 4 KiB", 4096}};
     for (uint32_t i = 0; i < sizeof loads / sizeof loads[0]; i++) {
-        const uint32_t count_max = IN_FLIGHT_BYTES_MAX / loads[i].record_bytes;
+        const uint32_t count_max = IN_FLIGHT_BYTES_MAX / record_body_bytes(loads[i].record_bytes);
         uint64_t best = 1;
         uint64_t lowest_percent = 100;
         for (uint32_t count = 1; count <= count_max; count += count / 8 + 1) {

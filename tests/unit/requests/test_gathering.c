@@ -78,6 +78,17 @@ static void entry_waits_until_all_answered_clients_are_back(void **state)
     assert_int_equal(hold_ns(), 0);
 }
 
+static void entry_that_is_half_full_waits_until_it_lacks_room(void **)
+{
+    begin(true);
+    wait_in_rounds(CLIENTS, ROUNDS);
+    arrive(1, RETURN_NS);
+    entry.body_bytes = ENTRY_BYTES_MAX * 3 / 4;
+    assert_int_equal(hold_ns(), TURN_NS / 2);
+    entry.lacks_room = true;
+    assert_int_equal(hold_ns(), 0);
+}
+
 static void clients_that_trickle_in_get_one_turn(void **state)
 {
     (void)state;
@@ -217,6 +228,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entry_waits_until_all_answered_clients_are_back),
+        cmocka_unit_test(entry_that_is_half_full_waits_until_it_lacks_room),
         cmocka_unit_test(clients_that_trickle_in_get_one_turn),
         cmocka_unit_test(record_that_has_waited_for_two_turns_waits_for_no_client),
         cmocka_unit_test(second_entry_needs_idle_disks_unless_it_is_early_or_follows_bulk),
