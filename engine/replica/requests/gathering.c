@@ -84,20 +84,33 @@ static void count_for_trial(struct gathering *gathering)
     }
 }
 
+/* Otherwise entries seldom wait for each other's flushes. The gathering would then only make near
+ * clients wait for far ones. */
+static bool write_takes_most_of_a_commit(const struct gathering *gathering)
+{
+    return 2 * gathering->write_ns > gathering->commit_ns;
+}
+
 static void end_round(struct gathering *gathering, const struct gathering_commit *commit)
 {
-    const bool has_waited = had_waiting_clients(gathering, commit->now_ns);
+    const bool may_gain = write_takes_most_of_a_commit(gathering);
+    const bool has_waited = may_gain && had_waiting_clients(gathering, commit->now_ns);
     gathering->trust = has_waited ? min_u32(gathering->trust + 1, TRUST_MAX)
                                   : gathering->trust - min_u32(gathering->trust, TRUST_LOSS);
     if (gathering_is_on(gathering)) {
         gathering->trial_delay -= has_waited ? gathering->trial_delay / MEAN_PARTS : 0;
-    } else if (gathering->turn_ns < SHORT_TURN_NS &&
+    } else if (may_gain && gathering->turn_ns < SHORT_TURN_NS &&
                gathering->pending_count > commit->record_count) {
         count_for_trial(gathering);
     }
     gathering->answered_count = 0;
     gathering->awaited_count = 0;
     gathering->other_count = 0;
+}
+
+void gathering_note_write(struct gathering *gathering, uint64_t write_ns)
+{
+    gathering->write_ns = mean_with(gathering->write_ns, write_ns);
 }
 
 void gathering_note_commit(struct gathering *gathering, const struct gathering_commit *commit)
@@ -110,6 +123,7 @@ void gathering_note_commit(struct gathering *gathering, const struct gathering_c
         const uint64_t begun_ns = max_u64(commit->sealed_ns, gathering->committed_ns);
         gathering->turn_ns = mean_with(gathering->turn_ns, now_ns - begun_ns);
     }
+    gathering->commit_ns = mean_with(gathering->commit_ns, now_ns - commit->sealed_ns);
     gathering->committed_ns = now_ns;
     ASSERT(gathering->pending_count >= commit->record_count);
     gathering->pending_count -= commit->record_count;

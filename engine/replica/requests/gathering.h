@@ -31,6 +31,8 @@ struct gathering {
     uint64_t returned_ns;    /* When the latest record came back; committed_ns if none has. */
     uint64_t due_ns;         /* A later record has not come back in time. */
     uint64_t turn_ns;        /* The mean time of a commit, without its wait for earlier ones. */
+    uint64_t commit_ns;      /* The same with that wait. */
+    uint64_t write_ns;       /* The mean time of a write to the leader's disk. */
 };
 
 struct gathering_commit {
@@ -49,6 +51,7 @@ static inline bool gathering_is_on(const struct gathering *gathering)
 uint64_t gathering_due_ns(const struct gathering *gathering, uint64_t opened_ns);
 
 void gathering_note_records(struct gathering *gathering, uint32_t count, uint64_t now_ns);
+void gathering_note_write(struct gathering *gathering, uint64_t write_ns);
 void gathering_note_commit(struct gathering *gathering, const struct gathering_commit *commit);
 
 #endif

@@ -54,6 +54,7 @@ void replica_report_durable(struct replica *r)
                               .kind = RAFT_EVENT_LOG_DURABLE,
                               .log_durable = {.epoch = durable.epoch, .index = durable.index}});
         if (raft_is_leader(r->raft)) {
+            gate_note_write(&r->batcher.gate, wal_last_write_ns(r->wal));
             replica_stage_ended(r, STAGE_LOCAL_DURABLE, durable.index);
         }
     }

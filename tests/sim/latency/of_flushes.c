@@ -22,6 +22,13 @@ static void prepare_short_flush(struct sim_swarm *swarm)
     swarm->hardware.flush_ns = 200 * NS_PER_US;
 }
 
+/* A commit takes 3.5 flushes. */
+static void prepare_short_flush_in_zones(struct sim_swarm *swarm)
+{
+    prepare_short_flush(swarm);
+    swarm->hardware.zone_ns = 250 * NS_PER_US - swarm->delay_min_ns;
+}
+
 static void prepare_long_flush_with_five_nodes_and_keys(struct sim_swarm *swarm)
 {
     prepare(swarm);
@@ -166,6 +173,18 @@ static void clients_return_late(struct sim *sim)
     expect(sim, "p50 with pauses of 0.6 flushes", crowd, 50, 150);
 }
 
+/* The path takes most of a commit, so near clients gain nothing if they wait for far ones. */
+static void clients_are_near_and_far(struct sim *sim)
+{
+    const struct crowd near = start_waiting(sim, 4);
+    (void)start(
+        sim, 4,
+        (struct application_config){.kind = APPLICATION_WRITER, .pause_ns = flushes_ns(sim, 230)});
+    latency_run(sim, flushes_ns(sim, 30000));
+    measure(sim, 2000);
+    expect(sim, "p50 of the near clients", near, 50, 540);
+}
+
 /* No pause may meet the watermark page again and again. */
 static void client_pauses(struct sim *sim)
 {
@@ -247,6 +266,7 @@ const struct latency_event latency_events_of_flushes[] = {
     {"flush_outlasts_clients_that_stop", clients_stop, prepare},
     {"flush_meets_clients_that_pause", clients_pause, prepare},
     {"flush_is_short_for_its_clients", clients_return_late, prepare_short_flush},
+    {"flush_is_short_beside_the_path", clients_are_near_and_far, prepare_short_flush_in_zones},
     {"flush_meets_one_client_that_pauses", client_pauses, prepare},
     {"flush_meets_open_loops", loops_are_open, prepare},
     {"flush_is_short_for_open_loops", loops_are_open_on_short_flushes, prepare_short_flush},

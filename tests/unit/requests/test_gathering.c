@@ -42,10 +42,16 @@ static void commit(uint64_t after_ns)
     entry.pipeline.bytes = 0;
 }
 
-static void begin(bool disk_flushes)
+static void begin_with_writes(bool disk_flushes, uint64_t write_ns)
 {
     gate_init(&gate, (struct gate_settings){.disk_flushes = disk_flushes});
+    gate_note_write(&gate, write_ns);
     entry = (struct gate_request){.now_ns = NS_PER_SEC, .pipeline = {.memory_bytes = 4u << 20}};
+}
+
+static void begin(bool disk_flushes)
+{
+    begin_with_writes(disk_flushes, TURN_NS);
 }
 
 static void wait_in_rounds(uint32_t client_count, uint32_t round_count)
@@ -177,6 +183,16 @@ static uint32_t count_gathered(uint64_t turn_ns, uint32_t round_count)
     return count;
 }
 
+static void clients_are_not_gathered_if_the_path_takes_most_of_a_commit(void **)
+{
+    begin_with_writes(true, TURN_NS / 3);
+    wait_in_rounds(CLIENTS, ROUNDS);
+    assert_false(gathering_is_on(&gate.gathering));
+    begin_with_writes(true, TURN_NS / 8 / 3);
+    arrive(CLIENTS, 0);
+    assert_int_equal(count_gathered(TURN_NS / 8, 1000), 0);
+}
+
 static void only_short_turns_have_trials_which_become_rare(void **state)
 {
     (void)state;
@@ -234,6 +250,7 @@ int main(void)
         cmocka_unit_test(second_entry_needs_idle_disks_unless_it_is_early_or_follows_bulk),
         cmocka_unit_test(gathering_needs_flushes_several_clients_and_many_rounds),
         cmocka_unit_test(lone_writer_of_batches_is_never_held),
+        cmocka_unit_test(clients_are_not_gathered_if_the_path_takes_most_of_a_commit),
         cmocka_unit_test(only_short_turns_have_trials_which_become_rare),
         cmocka_unit_test(gathering_outlasts_two_odd_rounds_but_not_three),
         cmocka_unit_test(clients_that_fill_several_entries_end_the_gathering),
