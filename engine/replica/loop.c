@@ -13,7 +13,8 @@
  *
  * Invariant: what a short iteration leaves out is delayed, never lost. A full one follows within
  * SHORT_POLLS_NS in a loop that polls, and within SHORT_POLLS_SLEEP_NS in a loop that sleeps. No
- * safety rule depends on that time.
+ * safety rule depends on that time. Most loops poll for IDLE_SPIN_NS before they sleep. Their last
+ * iteration is a full one, so they need not wake up for it.
  */
 #include "engine/replica/internal.h"
 
@@ -25,6 +26,7 @@ struct loop_state {
     uint64_t short_until_ns; /* Iterations may be short until this time; 0: the next one is full. */
     uint64_t deadline_ns;    /* replica_deadline_ns(), unless short_until_ns is 0. */
     uint64_t worked_ns;      /* When replica_is_working() was last true. */
+    uint64_t quiet_ns;       /* Without further work, an iteration from this time on is full. */
     bool has_more;           /* The last iteration may have left work that a commit waits for. */
     bool disk_stopping;      /* wal_stop_begin() was called. */
     uint64_t stop_due_ns;    /* A replica that stops waits for its successor until then. */
@@ -80,6 +82,8 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
     }
     if (work == 0) {
         prefetch_next_entry(r);
+    } else {
+        r->loop->quiet_ns = now_ns + IDLE_SPIN_NS;
     }
     replica_expect_poll(r, replica_deadline_ns(r)); /* An idle loop sleeps until that deadline. */
     r->working =
@@ -183,7 +187,7 @@ static bool short_iteration(struct replica *r, uint32_t *work)
     }
     *work += r->disk->in_flight > 0 ? replica_poll_disk(r) : 0;
     if (*work == 0 && !loop->has_more) {
-        return true;
+        return now_ns < loop->quiet_ns;
     }
     /* In an idle cluster, handle the ACKs of heartbeats in a full iteration. After a short one, the
      * loop would have to wake up again for the full one. */
@@ -248,6 +252,7 @@ static void stop_disk(struct replica *r)
 static uint32_t full_iteration(struct replica *r, uint32_t work)
 {
     require_full_iteration(r);
+    r->loop->quiet_ns = UINT64_MAX;
     replica_follow_retention(r);
     replica_follow_hold(r);
     if (replica_expire(r)) {

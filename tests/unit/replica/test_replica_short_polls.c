@@ -137,6 +137,27 @@ static void loop_that_sleeps_after_a_commit_is_woken_for_a_full_iteration(void *
     world_close(w);
 }
 
+/* Such a loop has no cause to wake up before the watermark page is due. */
+static void loop_that_polls_before_it_sleeps_has_had_its_full_iteration(void **)
+{
+    uint32_t leader;
+    struct world *w = world_with_a_leader(0, &leader);
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        w->disk[node].held = true;
+    }
+    world_send_record(w, leader, 0, 256);
+    world_run_by(w, 310, STEP_NS); /* A slow write delays that page. */
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        w->disk[node].held = false;
+    }
+    world_run_by(w, IDLE_SPIN_NS / STEP_NS + 5, STEP_NS);
+    assert_int_equal(w->answer_count, 1);
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        assert_true(replica_deadline_ns(w->replica[node]) > w->now_ns + SHORT_POLLS_SLEEP_NS);
+    }
+    world_close(w);
+}
+
 static void stop_between_two_commits_begins_the_transfer_in_the_next_iteration(void **state)
 {
     (void)state;
@@ -159,6 +180,7 @@ int main(void)
         cmocka_unit_test(log_is_trimmed_although_an_entry_is_almost_always_open),
         cmocka_unit_test(heartbeat_of_an_idle_cluster_causes_no_further_wake_up),
         cmocka_unit_test(loop_that_sleeps_after_a_commit_is_woken_for_a_full_iteration),
+        cmocka_unit_test(loop_that_polls_before_it_sleeps_has_had_its_full_iteration),
         cmocka_unit_test(stop_between_two_commits_begins_the_transfer_in_the_next_iteration),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
