@@ -6,7 +6,7 @@
  * on all the time. The records of a round count alike whichever client has sent them, so threads
  * that share a client count too.
  *
- * Must not know entries, requests or peers.
+ * Must not know entries, sessions or peers.
  */
 #ifndef ENGINE_REPLICA_REQUESTS_GATHERING_H
 #define ENGINE_REPLICA_REQUESTS_GATHERING_H
