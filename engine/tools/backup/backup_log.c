@@ -26,17 +26,22 @@ static bool goes_to_file(const struct backup_log *backup)
     return backup->path != nullptr && strcmp(backup->path, "-") != 0;
 }
 
-/* Open the output and write this header, unless that has been tried. */
+/* Open the output and write this header, unless that has been tried. The log's id and end may not
+ * be known yet, so backup_log_finish() compares those with an existing backup. */
 static void begin_copy(struct backup_log *backup, const struct backup_header *header)
 {
+    const struct backup_extent extent = {.cluster = backup->offline.found.cluster,
+                                         .end_offset = BACKUP_OFFSET_LIMIT,
+                                         .replaces_state = true};
     if (backup->output.is_open || backup->output_fault.code != 0) {
         return;
     }
     if (goes_to_file(backup) && is_at(backup, backup->path)) {
         fault_set(&backup->output_fault, FAULT_USAGE,
                   "--output: %.200s is the log itself: name another file", backup->path);
-    } else if (backup_output_open(&backup->output, backup->path, nullptr, &backup->output_fault) ==
-               0) {
+    } else if (backup_output_open(&backup->output, backup->path,
+                                  backup->replaces ? nullptr : &extent,
+                                  &backup->output_fault) == 0) {
         backup_begin(&backup->writer, &backup->output.blocks, header);
     }
 }
@@ -152,7 +157,7 @@ static void copy_to_stream(struct backup_log *backup)
     }
 }
 
-int backup_log_finish(struct backup_log *backup, bool replace, struct fault *fault)
+int backup_log_finish(struct backup_log *backup, struct fault *fault)
 {
     static struct backup_state state; /* Large. */
     if (backup->keeps_state) {
@@ -173,7 +178,8 @@ int backup_log_finish(struct backup_log *backup, bool replace, struct fault *fau
     }
     if (!goes_to_file(backup)) {
         copy_to_stream(backup);
-    } else if (replace || backup_output_check_replaced(backup->path, &extent, fault) == 0) {
+    } else if (backup->replaces ||
+               backup_output_check_replaced(backup->path, &extent, fault) == 0) {
         backup_replace_header(&backup->writer, &header);
     } else {
         return fault_errno(fault);

@@ -14,6 +14,7 @@
 
 struct backup_log {
     bool keeps_state; /* Set by the caller: the backup gets any state of clients. */
+    bool replaces;    /* The same: it may replace a backup that holds more. */
     struct offline offline;
     struct log_replay replay; /* With `keeps_state`. */
     struct recover_visitor visitor;
@@ -31,9 +32,8 @@ struct backup_log {
 MUST_USE int
 backup_log_open(struct backup_log *backup, const char *data, const char *path, struct fault *fault);
 
-/* Complete the copy. Without `replace` an existing backup that may hold more is kept. Returns 0 or
- * -errno. */
-MUST_USE int backup_log_finish(struct backup_log *backup, bool replace, struct fault *fault);
+/* Complete the copy. Returns 0 or -errno. */
+MUST_USE int backup_log_finish(struct backup_log *backup, struct fault *fault);
 
 /* Close the log, and delete an unfinished copy. Returns 0 or -errno. */
 int backup_log_close(struct backup_log *backup, struct fault *fault);

@@ -65,13 +65,14 @@ static int back_up_group(void *arguments)
     struct log_backup *backup = arguments;
     struct fault fault = {0};
     backup->log.keeps_state = !backup->flags.drops_state;
+    backup->log.replaces = backup->flags.replace;
     backup->data = group_logs_enter(backup->data);
     if (folder_groups_check(&backup->groups, backup->data, &fault) != 0 ||
         backup_log_open(&backup->log, backup->data, backup->flags.path, &fault) != 0) {
         return command_fail(&fault);
     }
     int code = 0;
-    if (backup_log_finish(&backup->log, backup->flags.replace, &fault) == 0) {
+    if (backup_log_finish(&backup->log, &fault) == 0) {
         code = print_summary(backup);
     }
     if (code == 0 && !recover_is_whole(&backup->log.offline.found)) {

@@ -8,6 +8,7 @@
 #include "engine/tools/backup/state_report.h"
 #include "engine/tools/backup/survivors.h"
 #include "engine/tools/cluster/first_keys.h"
+#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
@@ -105,6 +106,15 @@ static int check_survivor(const struct recover_command *command, struct fault *f
     return fault_errno(fault);
 }
 
+/* The old `id` is a likely mistake. check_config() will refuse it, so the log needs no copy. */
+static const char *copy_path(const struct recover_command *command, const char *log_path)
+{
+    struct superblock superblock;
+    const bool has_old_id = local_log_superblock(log_path, &superblock) &&
+                            superblock.cluster == command->config.cluster;
+    return has_old_id ? nullptr : command->flags.path;
+}
+
 /* Write the backup of the current group. Returns an exit code. */
 static int copy_best(void *arguments)
 {
@@ -113,9 +123,10 @@ static int copy_best(void *arguments)
     struct fault fault = {0};
     char best[PATH_MAX];
     source->keeps_state = !command->flags.drops_state;
+    source->replaces = command->flags.replace;
     if (restore_load_config(&command->config, &command->arguments, &fault) != 0 ||
         survivors_choose(&command->survivors, best, &fault) != 0 ||
-        backup_log_open(source, best, command->flags.path, &fault) != 0) {
+        backup_log_open(source, best, copy_path(command, best), &fault) != 0) {
         return command_fail(&fault);
     }
     int result = check_config(command, &fault);
@@ -123,7 +134,7 @@ static int copy_best(void *arguments)
         result = check_survivor(command, &fault);
     }
     if (result == 0) {
-        result = backup_log_finish(source, command->flags.replace, &fault);
+        result = backup_log_finish(source, &fault);
     }
     return backup_log_close(source, &fault) != 0 || result != 0 ? command_fail(&fault) : 0;
 }

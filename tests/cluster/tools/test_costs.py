@@ -23,10 +23,10 @@ class Costs(cluster.Light):
         print(words[:2], count)
         return count
 
-    def transfers(self, *words):
+    def transfers(self, *words, code=0):
         """The command's counters of /proc/PID/io."""
-        done = thole("-c", '"$@" >/dev/null && cat /proc/$$/io', "sh", harness.THOLE, *words,
-                     program="sh", cwd=self.folder)
+        done = thole("-c", f'"$@" >/dev/null; [ $? = {code} ] && cat /proc/$$/io', "sh",
+                     harness.THOLE, *words, program="sh", cwd=self.folder)
         self.assert_exit(done, 0)
         return {name: int(value) for name, value in re.findall(r"(\w+): (\d+)", done.stdout)}
 
@@ -61,6 +61,9 @@ class Costs(cluster.Light):
         made.stop()
         for words in ["ls"], ["dump", "--from", "20", "--to", "30"], ["backup", "-o", "c"]:
             self.assertLess(self.transfers("log", *words, made[1].data)["rchar"], 56 * MIB, words)
+        for code, words in (3, ["log", "backup", "-o"]), (2, ["recover", "-c"]):  # Mistakes.
+            found = self.transfers(*words, made.path, made[1].data, code=code)
+            self.assertLess(found["wchar"], MIB, words)
         new = renamed(self.cluster(1, groups=1, size="48MiB"))
         self.assertIn(self.transfers("restore", "b", "-c", new.path)["wchar"],
                       range(48 * MIB, 50 * MIB))
