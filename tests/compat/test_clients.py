@@ -158,6 +158,8 @@ class Clients(Case):
         file = self.source / "tests/cluster" / (self.name.replace("/", "/test_") + ".py")
         # The advice for lost early records no longer needs to name a kind of read.
         replace(file, '.* linearizable"', '.* (linearizable|last confirmed record)"')
+        # To continue behind trimmed records would corrupt a derived state.
+        replace(file, 'SKIP = "Continue from there"', 'SKIP = "from an archive"')
         # The configuration for clients without a key lies beside the default key file.
         replace(self.source / "tests/harness/keys.py", "out.write(text)",
                 r'out.write(text.replace("[cluster]", "[cluster]\nkeys = none"))')
