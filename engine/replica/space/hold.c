@@ -30,6 +30,7 @@ static void note_progress(struct replica *r)
     hold->mark_count = 0;
     hold->marked_count = 0;
     for (uint32_t i = 0; i < table->count; i++) {
+        hold->offered[i] = table->readers[i].offset;
         hold->mark_count += reader_is_hold_mark(&table->readers[i]);
     }
     for (uint32_t i = 0; i < table->count && hold->marked_count < hold->mark_count; i++) {
@@ -97,12 +98,32 @@ uint64_t replica_hold_index(const struct replica *r)
                : replicated_boundary_before(&r->replicated, hold->lowest.offset).last.index;
 }
 
+uint64_t replica_offered_index(const struct replica *r)
+{
+    const struct hold *hold = &r->space->hold;
+    const struct positions *table = &hold->table;
+    uint64_t offset = UINT64_MAX;
+    for (uint32_t i = 0; i < table->count; i++) {
+        if (readers_is_marked(table->readers, table->count, &table->readers[i])) {
+            offset = min_u64(hold->offered[i], offset);
+        }
+    }
+    return hold->marked_count == 0 ? UINT64_MAX
+                                   : replicated_boundary_before(&r->replicated, offset).last.index;
+}
+
 /* ---- How long the retention waits. ---- */
 
 void replica_note_position(struct replica *r, const struct reader_position *reader)
 {
     struct hold *hold = &r->space->hold;
-    if (reader_compare(reader, &hold->lowest) == 0 && reader->offset <= r->log.next_offset &&
+    const struct reader_position *stored = positions_find(&hold->table, reader);
+    if (stored == nullptr || reader->offset > r->log.next_offset) {
+        return;
+    }
+    uint64_t *offered = &hold->offered[stored - hold->table.readers];
+    *offered = max_u64(reader->offset, *offered);
+    if (reader_compare(reader, &hold->lowest) == 0 &&
         reader->offset > max_u64(hold->reached_offset, hold->lowest.offset)) {
         hold->reached_offset = reader->offset;
         note_progress(r);

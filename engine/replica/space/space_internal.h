@@ -40,7 +40,9 @@ struct hold {
     uint32_t marked_count;
     struct reader_position lowest; /* Of the marked positions; offset UINT64_MAX: there is none. */
     uint64_t reached_offset;       /* Its archiver has tried to store this one. */
-    bool blocks;                   /* It keeps the first segment of some member. */
+    /* For each reader of the table, the highest offset that it has stored or tried to store. */
+    uint64_t offered[READERS_MAX];
+    bool blocks; /* It keeps the first segment of some member. */
     /* Since then this leader's retention has waited without an advance; 0: it does not wait. */
     uint64_t waiting_since_ns;
 };
@@ -91,6 +93,8 @@ bool replica_has_room_for_clock(const struct replica *r);
 /* The last boundary that no hold keeps, as a position and as an index; UINT64_MAX: none holds. */
 uint64_t replica_hold_position(const struct replica *r);
 uint64_t replica_hold_index(const struct replica *r);
+/* The same index, if the positions that the archivers have tried to store were stored. */
+uint64_t replica_offered_index(const struct replica *r);
 /* Add to the batcher's limits what a hold means for clients. */
 void replica_limit_by_hold(struct replica *r);
 

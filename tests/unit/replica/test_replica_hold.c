@@ -300,6 +300,23 @@ static void archiver_frees_a_full_follower_that_the_quorum_needs(void **state)
     world_close(w);
 }
 
+/* A new leader appends no table of positions before its no-op commits. */
+static void archiver_frees_a_full_follower_that_a_new_leader_needs(void **)
+{
+    static const uint64_t disks[WORLD_NODES] = {WORLD_DISK_BYTES, SMALL_DISK_BYTES,
+                                                WORLD_DISK_BYTES};
+    struct world *w = world_open_sizes(8192, SHORT, disks);
+    mark(w, 0);
+    isolate_second(w);
+    const uint64_t end = fill(w, 150);
+    isolate(w, world_wait_leader(w));
+    pass(w, AGE_NS);
+    assert_int_equal(status_of(w, 1).log_start_offset, 0);
+    store(w, end);
+    assert_int_equal(fill(w, 10), 10);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -314,6 +331,7 @@ int main(void)
         cmocka_unit_test(mark_stops_a_trim_that_the_leader_has_chosen),
         cmocka_unit_test(smallest_log_decides_and_discards_no_held_record),
         cmocka_unit_test(archiver_frees_a_full_follower_that_the_quorum_needs),
+        cmocka_unit_test(archiver_frees_a_full_follower_that_a_new_leader_needs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
