@@ -24,6 +24,12 @@ static bool ask_status(struct thole *client, uint8_t node, struct wire_status_re
     return true;
 }
 
+static uint64_t count_entries(const struct report *report)
+{
+    return report_number(report, REPORT_replica_entries_sealed) +
+           report_number(report, REPORT_replica_entries_taken);
+}
+
 void log_watch_begin(struct log_watch *watch, const struct record_reader *reader, uint64_t every_ns)
 {
     uint64_t now_ns = clock_now_ns();
@@ -47,6 +53,7 @@ void log_watch_begin(struct log_watch *watch, const struct record_reader *reader
     watch->term = status.term;
     watch->commit_index = status.commit_index;
     watch->written_pages = report_number(report, REPORT_log_write_pages);
+    watch->entry_count = count_entries(report);
     watch->growth_bytes_max =
         retention_bytes != 0 ? min_u64(kept_bytes / RETENTION_SHARE, GROWTH_BYTES_MAX) : UINT64_MAX;
     watch->aged_ns = wait_ns != 0 && wait_ns < every_ns ? now_ns + wait_ns : UINT64_MAX;
@@ -54,16 +61,23 @@ void log_watch_begin(struct log_watch *watch, const struct record_reader *reader
         retention_bytes != 0 ? watch->due_ns : min_u64(watch->aged_ns, watch->hold_due_ns);
 }
 
-/* Without the node's count of pages, the bound by the entries decides. */
+/* Without the node's count of pages, the bound by the entries decides. That count lacks the entries
+ * that were in flight when the round began, so they count as full ones. */
 static bool has_grown(const struct log_watch *watch, struct thole *client, uint64_t commit_index)
 {
-    if (commit_index - watch->commit_index < watch->growth_bytes_max / ENTRY_BYTES_MAX) {
+    const uint64_t committed_count = commit_index - watch->commit_index;
+    if (committed_count < watch->growth_bytes_max / ENTRY_BYTES_MAX) {
         return false;
     }
     const struct report *report = backup_source_report(client, watch->node, REPORT_ALL);
-    uint64_t pages = report != NULL ? report_number(report, REPORT_log_write_pages) : 0;
-    return pages <= watch->written_pages ||
-           pages - watch->written_pages >= watch->growth_bytes_max / PAGE_BYTES;
+    const uint64_t pages = report != NULL ? report_number(report, REPORT_log_write_pages) : 0;
+    if (pages <= watch->written_pages) {
+        return true;
+    }
+    const uint64_t older_count =
+        committed_count - min_u64(count_entries(report) - watch->entry_count, committed_count);
+    return pages - watch->written_pages + older_count * ENTRY_PAGES_MAX >=
+           watch->growth_bytes_max / PAGE_BYTES;
 }
 
 /* A wait that is older than the last round is for another archiver. */

@@ -14,10 +14,11 @@ struct log_watch {
     uint64_t due_ns; /* Of the next look; UINT64_MAX: none. */
     bool has_answered;
     uint8_t node;
-    uint64_t begin_ns; /* Of the round. The next three are of that time. */
+    uint64_t begin_ns; /* Of the round. The next four are of that time. */
     uint64_t term;
     uint64_t commit_index;
     uint64_t written_pages;
+    uint64_t entry_count; /* That the node has created or received. */
     uint64_t growth_bytes_max;
     uint64_t aged_ns; /* When the records that wait may have a good part of the retention age. */
     uint64_t hold_due_ns; /* When to ask whether the retention waits. */

@@ -6,10 +6,12 @@ import re
 import resource
 import shutil
 import signal
+import time
 
 import harness
 from harness import archive, changing, keys, metrics, thole, wait_for
 from harness.archive import RETENTION, UPLOAD, extent, lines, pieces
+from harness.disks.sick import SlowDisk
 from harness.library import thole as binding
 
 MARK = "gap:archive"
@@ -243,6 +245,33 @@ class Bursts(archive.Case):
                 made[1].kill()
                 made[1].start()
         self.assertEqual(len(self.read("--before", end - 6)), end - 6)
+
+    def test_entries_that_are_in_flight_when_a_round_begins_count_as_growth(self):
+        made = self.cluster(1, groups=1, **RETENTION)
+        made.format()
+        disk = SlowDisk(made[1])
+        made[1].start(*disk.flag)
+        made.wait_healthy()
+        made.append(["small"])
+        archiver = self.archiver(made, "--every", "1h")
+        self.wait_position(made, 1)
+        archiver.send_signal(signal.SIGSTOP)
+        with binding.Client(made.path) as log:
+            for _ in range(12):  # The window grows.
+                log.submit(b"x" * 50000)
+            log.flush()
+            disk.set(60)
+            for _ in range(4):
+                log.submit(b"x" * 50000)
+            log.poll(0.1)
+            archiver.send_signal(signal.SIGCONT)
+            end_s = time.monotonic() + 2  # The node stops serving if its disk stalls for long.
+            wait_for(lambda: len(pieces(self.archive)) > 1 or time.monotonic() > end_s,
+                     "a round has begun")
+            for _ in range(2):
+                log.submit(b"x" * 50000)
+            disk.set(0)
+        wait_for(lambda: self.position(made) >= 17, "another round follows", self.said)
 
     def test_an_archiver_with_a_long_interval_does_not_wait_for_the_age(self):
         made = self.one_node(storage="retention_age = 2s\n")
