@@ -341,6 +341,13 @@ void election_state_durable(struct raft *r)
     }
 }
 
+/* A crash can leave an empty log to a node that knows of the first commit. Other empty nodes could
+ * elect it, and it would not wait for every voter as the leader of a new cluster does. */
+static bool lacks_first_commit(const struct raft *r)
+{
+    return r->state.bootstrapped && r->terms.last_index == 0;
+}
+
 /* These do not campaign: learners and removed nodes (rule B10), a node whose disk stalls (rule B8),
  * one that rolled back, one whose log is being truncated, as a leader's log only grows, and one
  * whose log does not reach its own vote threshold (rule M2). */
@@ -348,7 +355,7 @@ bool election_may_campaign(const struct raft *r)
 {
     return membership_may_lead(r) && !r->unhealthy && r->truncation == TRUNCATE_NONE &&
            entry_id_compare(terms_last(&r->terms), r->state.vote_threshold) >= 0 &&
-           !is_rolled_back(r, r->config.self);
+           !is_rolled_back(r, r->config.self) && !lacks_first_commit(r);
 }
 
 static void election_time_out(struct raft *r)

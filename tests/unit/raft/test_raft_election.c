@@ -430,6 +430,16 @@ static void failed_campaign_is_followed_by_a_pre_vote(void **state)
     assert_int_equal(core_sent(RAFT_PRE_VOTE, 2)->term, term + 1);
 }
 
+/* I13: a crash has interrupted its first snapshot. */
+static void empty_node_that_knows_of_the_first_commit_does_not_campaign(void **)
+{
+    core.recovered.hard = (struct hard_state){.term = 1, .entry_term = 1, .bootstrapped = true};
+    core_start();
+    core_elapse(2 * ELECTION_MAX_NS);
+    assert_int_equal(raft_role(core.raft), RAFT_FOLLOWER);
+    assert_int_equal(raft_counters(core.raft)->pre_votes_started, 0);
+}
+
 /* B4 */
 static void vote_request_is_ignored_while_a_leader_is_heard(void **state)
 {
@@ -468,6 +478,8 @@ int main(void)
         CORE_TEST(vote_reply_waits_for_the_write_that_has_the_vote, core_three_nodes),
         CORE_TEST(no_message_is_sent_before_its_term_is_durable, core_three_nodes),
         CORE_TEST(stepping_down_in_the_same_term_keeps_the_vote, core_three_nodes),
+        CORE_TEST(empty_node_that_knows_of_the_first_commit_does_not_campaign,
+                  core_three_new_nodes),
         CORE_TEST(voter_votes_once_in_a_term, core_three_nodes),
         CORE_TEST(repeated_vote_request_is_granted_again_without_a_write, core_three_nodes),
         CORE_TEST(vote_survives_a_restart, core_three_nodes),
