@@ -115,6 +115,13 @@ static inline uint32_t window_losses_explained(const struct window *window)
     return window_is_paced(window) && window->has_grown_paced ? PATH_LOSSES_MAX : 0;
 }
 
+/* The owner sends larger frames from now on, so the growth so far does not show that they arrive.
+ */
+static inline void window_note_larger_frames(struct window *window)
+{
+    window->has_grown_paced = false;
+}
+
 /* ---- Sending. ---- */
 
 uint32_t window_paced_frames(struct window *window, uint32_t frame_bytes, uint64_t now_ns);

@@ -185,6 +185,28 @@ static void slow_reader_doubts_its_path_within_seconds(void **state)
     assert_in_range(reading_ns(2, NS_PER_SEC / 2), 1, 5 * NS_PER_SEC);
 }
 
+/* Its last request was cut for the narrow path to another node, and has let its window grow. With a
+ * long delay it would leave the leader before it has lost one frame often enough. */
+static void paced_writer_doubts_its_path_at_the_first_loss_of_larger_frames(void **)
+{
+    struct client_world *c = client_world_open(world_open(FRAME_BYTES_USUAL, 0), 1, 1);
+    struct writer *writer = c->clients[0].writer;
+    client_world_append(c, 1, 5000);
+    writer->requests[(writer->request_tail - 1) % WRITER_REQUESTS].part_bytes =
+        wire_request_bytes(ENTRY_FRAME_BYTES_MIN);
+    writer->control.window.state = WINDOW_PACED;
+    writer->control.window.has_grown_paced = true;
+    c->to_nodes_bytes = NARROW_BYTES;
+    client_world_offer(c, 2, 5000);
+    for (uint32_t steps = 0; writer->request_head == writer->request_tail; steps++) {
+        assert_true(steps < STEPS_MAX);
+        client_world_step(c);
+    }
+    writer_doubt_path(writer, writer_request_at(writer, writer->request_head));
+    assert_int_equal(client_counters(c->clients[0].client)->path_probes, 2);
+    client_world_close(c);
+}
+
 static void next_doubt_completes_a_test_that_has_lost_its_pairs(void **state)
 {
     (void)state;
@@ -220,6 +242,7 @@ int main(void)
         cmocka_unit_test(reader_loses_nothing_when_its_path_shrinks),
         cmocka_unit_test(reader_that_changes_nodes_finds_that_its_paths_are_narrow),
         cmocka_unit_test(slow_reader_doubts_its_path_within_seconds),
+        cmocka_unit_test(paced_writer_doubts_its_path_at_the_first_loss_of_larger_frames),
         cmocka_unit_test(next_doubt_completes_a_test_that_has_lost_its_pairs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
