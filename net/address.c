@@ -1,9 +1,7 @@
 /* address.c: see address.h. */
 #include "net/address.h"
 
-#include <arpa/inet.h>
-
-#define PORT_MAX 65535u
+#include <stdlib.h>
 
 struct reading {
     struct nic_address address;
@@ -17,77 +15,39 @@ static bool object(struct reading *reading, const char *objection)
     return false;
 }
 
-/* Consume a decimal number up to `max`, without leading zeros. */
-static bool take_number(const char **text, uint32_t max, uint32_t *number)
-{
-    const char *c = *text;
-    uint32_t value = 0;
-    if (*c < '0' || *c > '9' || (*c == '0' && c[1] >= '0' && c[1] <= '9')) {
-        return false;
-    }
-    for (; *c >= '0' && *c <= '9'; c++) {
-        value = value * 10 + (uint32_t)(*c - '0');
-        if (value > max) {
-            return false;
-        }
-    }
-    *text = c;
-    *number = value;
-    return true;
-}
-
+/* Nothing, or a colon and a decimal number without leading zeros. */
 static bool read_port(const char *text, struct reading *reading)
 {
-    uint32_t port = 0;
-    if (*text != '\0' && (*text++ != ':' || !take_number(&text, PORT_MAX, &port) || port == 0)) {
-        return false;
+    if (*text != ':') {
+        return *text == '\0';
     }
+    char *end = nullptr;
+    unsigned long port = strtoul(text + 1, &end, 10);
     reading->address.port = (uint16_t)port;
-    return *text == '\0';
+    return text[1] >= '1' && text[1] <= '9' && *end == '\0' && port <= UINT16_MAX;
 }
 
-static bool accept_ipv4(uint32_t ipv4, struct reading *reading)
+static bool accept_ip(bool has_zone, struct reading *reading)
 {
-    reading->address.ipv4 = ipv4;
-    return !nic_ipv4_is_group(ipv4) ||
-           object(reading, "a node cannot have a multicast or broadcast address");
+    const struct ip_address ip = reading->address.ip;
+    if (ip_is_link_local(ip)) {
+        return object(reading, "a link-local address needs a zone, which differs from machine to "
+                               "machine: use a global or a unique local address (fd00::/8)");
+    }
+    if (ip_is_group(ip)) {
+        return object(reading, ip_is_v6(ip)
+                                   ? "a node cannot have a multicast address"
+                                   : "a node cannot have a multicast or broadcast address");
+    }
+    return !has_zone ||
+           object(reading, "this address needs no zone: remove the `%` and the name behind it");
 }
 
 static bool read_ipv4(const char *text, struct reading *reading)
 {
-    uint32_t ipv4 = 0;
-    for (uint32_t i = 0; i < 4; i++) {
-        uint32_t byte = 0;
-        if ((i > 0 && *text++ != '.') || !take_number(&text, UINT8_MAX, &byte)) {
-            return false;
-        }
-        ipv4 = ipv4 << 8 | byte;
-    }
-    return read_port(text, reading) && accept_ipv4(ipv4, reading);
-}
-
-static bool accept_ipv6(const struct in6_addr *bytes, bool has_zone, struct reading *reading)
-{
-    struct ipv6 address;
-    uint32_t last;
-    memcpy(&address, bytes, sizeof address);
-    memcpy(&last, &bytes->s6_addr[sizeof address - sizeof last], sizeof last);
-    if (IN6_IS_ADDR_LINKLOCAL(bytes)) {
-        return object(reading, "a link-local address needs a zone, which differs from machine to "
-                               "machine: use a global or a unique local address (fd00::/8)");
-    }
-    if (IN6_IS_ADDR_MULTICAST(bytes)) {
-        return object(reading, "a node cannot have a multicast address");
-    }
-    if (has_zone) {
-        return object(reading, "this address needs no zone: remove the `%` and the name behind it");
-    }
-    if (IN6_IS_ADDR_V4MAPPED(bytes)) {
-        return accept_ipv4(ntohl(last), reading);
-    }
-    reading->address.ipv4 = ipv6_name(address);
-    return reading->address.ipv4 != 0 ||
-           object(reading, "this process uses too many IPv6 addresses at once");
+    size_t bytes = strcspn(text, ":");
+    return ip_parse_v4(text, bytes, &reading->address.ip) && read_port(text + bytes, reading) &&
+           accept_ip(false, reading);
 }
 
 static bool read_ipv6(const char *text, struct reading *reading)
@@ -96,21 +56,17 @@ static bool read_ipv6(const char *text, struct reading *reading)
     text += !reading->is_bare;
     size_t bytes = strcspn(text, "%]");
     const char *end = text + strcspn(text, "]");
-    char plain[IPV6_TEXT_BYTES] = "";
-    struct in6_addr address;
-    memcpy(plain, text, bytes < sizeof plain ? bytes : 0);
     if (reading->is_bare == (*end == ']')) {
         return object(reading, "one of the brackets is missing: write [IPV6]:PORT");
     }
-    if (inet_pton(AF_INET6, plain, &address) != 1) {
+    if (!ip_parse_v6(text, bytes, &reading->address.ip)) {
         return object(reading,
                       reading->is_bare
                           ? "an IPv6 address with a port needs brackets, as in "
                             "[fd00::1]:7001"
                           : "the brackets must hold an IPv6 address, as in [fd00::1]:7001");
     }
-    return accept_ipv6(&address, text[bytes] == '%', reading) &&
-           read_port(end + !reading->is_bare, reading);
+    return accept_ip(text[bytes] == '%', reading) && read_port(end + !reading->is_bare, reading);
 }
 
 static bool read_any(const char *text, struct reading *reading)

@@ -3,7 +3,6 @@
 
 #include "engine/base/min_max.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <strings.h>
 
@@ -74,17 +73,10 @@ static bool divide(const char *text, struct parts *parts)
 
 static bool read_address(const struct parts *parts, uint32_t *ipv4)
 {
-    char text[INET_ADDRSTRLEN] = "";
-    struct in_addr address;
-    if (parts->address_bytes >= sizeof text) {
-        return false;
-    }
-    memcpy(text, parts->address, parts->address_bytes);
-    if (inet_pton(AF_INET, text, &address) != 1) {
-        return false;
-    }
-    *ipv4 = ntohl(address.s_addr);
-    return *ipv4 >> 24 != 0 && !nic_ipv4_is_group(*ipv4);
+    struct ip_address ip;
+    bool is_valid = ip_parse_v4(parts->address, parts->address_bytes, &ip);
+    *ipv4 = ip_to_v4(ip);
+    return is_valid && *ipv4 >> 24 != 0 && !ip_is_group(ip);
 }
 
 /* Returns what is wrong with the text, or NULL. */

@@ -12,7 +12,8 @@ net_pure = declare_dependency(link_with: net_pure_lib, include_directories: root
 # Without DPDK, for a client that needs a kernel socket alone.
 net_socket_lib = static_library(
   'net_socket',
-  'kernel/address.c', 'kernel/filter.c', 'kernel/neighbour_table.c', 'kernel/route.c',
+  'kernel/address.c', 'kernel/filter.c', 'kernel/neighbour_table.c', 'kernel/own_ipv6.c',
+  'kernel/route.c',
   'udp/nic_socket.c', 'udp/nic_socket_receive.c', 'udp/nic_socket_send.c', 'udp/nic_socket_sender.c',
   'udp/nic_socket_clients.c', 'udp/nic_socket_mtu.c', 'udp/sources.c',
   include_directories: root, dependencies: base, override_options: gnu23,

@@ -9,18 +9,18 @@
 #define NET_NIC_H
 
 #include "engine/base/assert.h"
-#include "engine/base/ipv6.h"
+#include "engine/base/ip.h"
 #include "engine/base/limits.h"
 #include "engine/base/report/table.h"
+#include "engine/base/siphash.h"
 
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
-/* In host byte order. */
 struct nic_address {
-    uint32_t ipv4; /* Or the alias of an IPv6 address: see ipv6.h. */
-    uint16_t port;
+    struct ip_address ip;
+    uint16_t port; /* In host byte order. */
 };
 #define NIC_ADDRESS_BYTES 56u /* For the text of an address. */
 
@@ -227,56 +227,28 @@ static inline bool nic_accepts(const struct nic_accept *accept, const uint8_t *d
     return same;
 }
 
-static inline bool nic_is_loopback(uint32_t ipv4)
-{
-    return ipv4 >> 24 == 127 || ipv4 == IPV6_LOOPBACK;
-}
-
-/* Whether it stands for all addresses of the machine. */
-static inline bool nic_is_any(uint32_t host)
-{
-    return host == 0 || host == IPV6_ANY;
-}
-
-/* Whether an IPv4 address from outside the process is one of multicast or broadcast. No node has
- * such an address, and it must not be taken for an alias. */
-static inline bool nic_ipv4_is_group(uint32_t ipv4)
-{
-    return ipv6_is_alias(ipv4) || ipv4 == UINT32_MAX;
-}
-
-static inline bool nic_same_family(uint32_t a, uint32_t b)
-{
-    return ipv6_is_alias(a) == ipv6_is_alias(b);
-}
-
-static inline const char *nic_family_name(uint32_t host)
-{
-    return ipv6_is_alias(host) ? "IPv6" : "IPv4";
-}
-
 static inline bool nic_address_equal(struct nic_address a, struct nic_address b)
 {
-    return a.ipv4 == b.ipv4 && a.port == b.port;
+    return a.port == b.port && ip_equal(a.ip, b.ip);
 }
 
-/* Print an address without a port into `text`, as in "127.0.0.1" or "::1", and return it. */
-static inline const char *nic_host_text(uint32_t host, char text[IPV6_TEXT_BYTES])
+constexpr uint64_t NIC_HASH_FACTOR = 0x9e3779b97f4a7c15; /* 2^64 divided by the golden ratio. */
+
+/* With another odd factor that is random and secret, no sender can choose colliding addresses. */
+static inline uint32_t nic_address_hash(struct nic_address address, uint64_t factor)
 {
-    if (ipv6_is_alias(host)) {
-        return ipv6_text(host, text);
-    }
-    (void)snprintf(text, IPV6_TEXT_BYTES, "%u.%u.%u.%u", host >> 24, host >> 16 & 255u,
-                   host >> 8 & 255u, host & 255u);
-    return text;
+    uint64_t host = LIKELY(!ip_is_v6(address.ip))
+                        ? ip_to_v4(address.ip)
+                        : siphash((struct siphash_key){{factor}}, &address.ip, sizeof address.ip);
+    return (uint32_t)((host << 16 | address.port) * factor >> 32);
 }
 
-/* The same with the port, as in "127.0.0.1:7001" or "[::1]:7001". */
+/* Print an address into `text`, as in "127.0.0.1:7001" or "[::1]:7001", and return it. */
 static inline const char *nic_address_text(struct nic_address address, char text[NIC_ADDRESS_BYTES])
 {
-    char host[IPV6_TEXT_BYTES];
-    (void)snprintf(text, NIC_ADDRESS_BYTES, ipv6_is_alias(address.ipv4) ? "[%s]:%u" : "%s:%u",
-                   nic_host_text(address.ipv4, host), address.port);
+    char host[IP_TEXT_BYTES];
+    (void)snprintf(text, NIC_ADDRESS_BYTES, ip_is_v6(address.ip) ? "[%s]:%u" : "%s:%u",
+                   ip_text(address.ip, host), address.port);
     return text;
 }
 

@@ -1,6 +1,7 @@
 /* spec.c: see spec.h. */
 #include "net/spec.h"
 
+#include "engine/base/ip.h"
 #include <stddef.h>
 #include <string.h>
 
@@ -58,21 +59,14 @@ static bool number_read(const char *text, size_t bytes, uint32_t *number)
 /* Read an address and the length of its subnet's prefix, such as 10.0.0.1/24. */
 static bool gateway_read(const char *text, size_t bytes, struct nic_spec *spec)
 {
-    static const char ends[] = {'.', '.', '.', '/'};
-    uint32_t ipv4 = 0;
-    const char *end = text + bytes;
-    for (uint32_t i = 0; i < sizeof ends; i++) {
-        const char *part_end = memchr(text, ends[i], (size_t)(end - text));
-        uint32_t part;
-        if (part_end == NULL || !number_read(text, (size_t)(part_end - text), &part) ||
-            part > 255) {
-            return false;
-        }
-        ipv4 = ipv4 << 8 | part;
-        text = part_end + 1;
+    const char *slash = memchr(text, '/', bytes);
+    struct ip_address gateway;
+    if (slash == nullptr || !ip_parse_v4(text, (size_t)(slash - text), &gateway)) {
+        return false;
     }
-    spec->gateway_ipv4 = ipv4;
-    return ipv4 != 0 && number_read(text, (size_t)(end - text), &spec->prefix_bits) &&
+    spec->gateway_ipv4 = ip_to_v4(gateway);
+    return ip_is_set(gateway) &&
+           number_read(slash + 1, bytes - (size_t)(slash + 1 - text), &spec->prefix_bits) &&
            spec->prefix_bits >= 1 && spec->prefix_bits <= 32;
 }
 

@@ -72,7 +72,7 @@ static int floor_check(void *arguments, struct fault *fault)
 {
     struct floor_options *options = arguments;
     enum idle_mode idle = options->idle;
-    bool client = options->to.ipv4 != 0;
+    bool client = ip_is_set(options->to.ip);
     if (idle != IDLE_SPIN && idle != IDLE_YIELD && (idle != IDLE_BLOCK || options->disk)) {
         return option_refuse(fault, "--idle: `%s` is neither spin nor yield%s",
                              idle_mode_name(idle), options->disk ? "" : " nor block");
@@ -80,10 +80,10 @@ static int floor_check(void *arguments, struct fault *fault)
     if (options->serves && (client || options->frame_bytes != 0 || options->json)) {
         return option_refuse(fault, "--serve cannot be given with --to, --size or --json");
     }
-    if (options->serves && options->address.ipv4 == 0) {
+    if (options->serves && !ip_is_set(options->address.ip)) {
         return option_refuse(fault, "--serve needs --address A.B.C.D:PORT");
     }
-    if (!options->serves && !client && options->address.ipv4 != 0) {
+    if (!options->serves && !client && ip_is_set(options->address.ip)) {
         return option_refuse(fault, "--address needs --serve, or --to ADDRESS");
     }
     if (!options->serves && options->duration_ns == 0) {

@@ -97,7 +97,7 @@ static int configure(const struct serve_arguments *arguments,
                      poll_loop_cpu_is_own(cpu, false, floor.durable ? &device : NULL)},
     };
     if (node->listen.port != 0 && arguments->net.kind == NIC_UDP &&
-        floor.addresses[floor.leader].ipv4 == node->address.ipv4) {
+        ip_equal(floor.addresses[floor.leader].ip, node->address.ip)) {
         config->listen = &node->listen;
     }
     return result;

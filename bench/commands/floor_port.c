@@ -60,7 +60,7 @@ static int open_one(const struct floor_options *options, struct fault *fault)
                          "--net: `%.64s` is no port to another process; it is one of %s",
                          options->spec, NIC_SPEC_FORM);
     }
-    if (options->address.ipv4 == 0 && spec.kind != NIC_UDP) {
+    if (!ip_is_set(options->address.ip) && spec.kind != NIC_UDP) {
         return fault_set(
             fault, FAULT_USAGE,
             "the port `%.64s` needs an IPv4 address that no other host or interface uses: "
@@ -71,8 +71,8 @@ static int open_one(const struct floor_options *options, struct fault *fault)
         .spec = &spec,
         .self = options->address,
         .peers = &options->to,
-        .peer_count = options->to.ipv4 != 0,
-        .connects = options->to.ipv4 != 0,
+        .peer_count = ip_is_set(options->to.ip),
+        .connects = ip_is_set(options->to.ip),
         .eal = options->eal,
     };
     return ports_open_one(&ports, &one, fault);
@@ -170,7 +170,7 @@ static int measure_echoes(const struct floor_options *options,
                           struct floor_result *result,
                           struct fault *fault)
 {
-    bool both = options->to.ipv4 == 0;
+    bool both = !ip_is_set(options->to.ip);
     if ((both ? open_both(options, fault) : open_one(options, fault)) != 0) {
         return fault_errno(fault);
     }

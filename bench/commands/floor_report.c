@@ -31,7 +31,7 @@ static json_t *rows_json(const struct floor_rows *rows, bool frames)
 
 static json_t *net_json(const struct floor_options *options, const struct floor_result *result)
 {
-    bool both = options->to.ipv4 == 0;
+    bool both = !ip_is_set(options->to.ip);
     const struct ports_copies *copies = &result->copies;
     return json_pack(
         "{s:s, s:s, s:o, s:i, s:s, s:s, s:o, s:o, s:o, s:o}", "spec", options->spec, "driver",
@@ -76,7 +76,7 @@ static void print_port(const struct floor_options *options, const struct floor_r
         printf("mtu %u, ", result->mtu);
     }
     printf("idle %s, server %s, client on %s\n", idle_mode_name(options->idle),
-           options->to.ipv4 != 0 ? "elsewhere" : result_cpu_text(options->first_cpu, text[0]),
+           ip_is_set(options->to.ip) ? "elsewhere" : result_cpu_text(options->first_cpu, text[0]),
            result_cpu_text(options->last_cpu, text[1]));
     if (result->copies_known) {
         printf("copies of each payload byte, one way: %u by thole, %u by the driver, %u by the "

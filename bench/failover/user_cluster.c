@@ -35,7 +35,7 @@ static int start_command(const struct failover *run,
     (void)nic_address_text(node->address, address);
     (void)snprintf(variables[0], VARIABLE_BYTES, "THOLE_NODE=%u", id);
     (void)snprintf(variables[1], VARIABLE_BYTES, "THOLE_ADDRESS=%s", address);
-    (void)nic_host_text(node->address.ipv4, address);
+    (void)ip_text(node->address.ip, address);
     (void)snprintf(variables[2], VARIABLE_BYTES, "THOLE_HOST=%s",
                    node->host[0] != '\0' ? node->host : address);
     const char *argv[] = {"env", variables[0], variables[1], variables[2],

@@ -86,7 +86,7 @@ int floor_addresses_expand(const struct floor_addresses *given,
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct config_node *node = &cluster->nodes[i];
         char text[NIC_ADDRESS_BYTES];
-        if (given->port != 0 && (strcmp(node->spec, "udp") != 0 || node->address.ipv4 == 0)) {
+        if (given->port != 0 && (strcmp(node->spec, "udp") != 0 || !ip_is_set(node->address.ip))) {
             return fault_set(fault, FAULT_USAGE,
                              "--%s: the address of node %u is unknown or belongs to its DPDK port: "
                              "give another HOST:PORT for each node",
@@ -94,7 +94,7 @@ int floor_addresses_expand(const struct floor_addresses *given,
         }
         addresses[i] = given->list[i];
         if (given->port != 0) {
-            addresses[i] = (struct nic_address){.ipv4 = node->address.ipv4, .port = given->port};
+            addresses[i] = (struct nic_address){node->address.ip, given->port};
         }
         if (is_taken(addresses[i], cluster, addresses, i)) {
             return fault_set(fault, FAULT_USAGE,

@@ -243,7 +243,7 @@ static void measure(struct floor_run *floor, struct driver *driver, uint64_t len
 {
     uint64_t part_ns = max_u64(length_ns / PART_SHARE, PART_MIN_NS);
     struct floor_client *client = &floor->client;
-    client->joins = client->joins || floor->loop != NULL || nic_is_loopback(client->leader.ipv4) ||
+    client->joins = client->joins || floor->loop != NULL || ip_is_loopback(client->leader.ip) ||
                     runs_arrive(floor, driver);
     measure_parts(floor, driver, part_ns);
     struct load_plan plan = {

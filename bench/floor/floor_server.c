@@ -22,7 +22,7 @@ static int open_port(struct floor_server *server,
     one.peers = peers;
     one.frame_bytes_min = wire_head_bytes(WIRE_ENTRY) + FRAGMENT_BYTES_MIN;
     if (config->listen != NULL) {
-        one.self.ipv4 = config->listen->ipv4;
+        one.self.ip = config->listen->ip;
     }
     for (uint32_t i = 0; i < floor->node_count; i++) {
         if (i != floor->leader) {

@@ -59,13 +59,13 @@ read_ipv4(const struct option_row *row, const char *text, void *ipv4, struct fau
 {
     struct nic_address address;
     (void)row;
-    if (!nic_address_parse(text, &address) || address.ipv4 == 0 || address.port != 0) {
+    if (!nic_address_parse(text, &address) || !ip_is_set(address.ip) || address.port != 0) {
         return option_refuse(fault, "is no address such as 10.0.0.201");
     }
-    if (ipv6_is_alias(address.ipv4)) {
+    if (ip_is_v6(address.ip)) {
         return option_refuse(fault, "is an IPv6 address, but a DPDK port has only IPv4");
     }
-    *(uint32_t *)ipv4 = address.ipv4;
+    *(uint32_t *)ipv4 = ip_to_v4(address.ip);
     return 0;
 }
 

@@ -151,9 +151,9 @@ static int open_next(struct ports *ports,
 {
     ASSERT(ports->spec.kind != NIC_RING);
     bool udp = ports->spec.kind == NIC_UDP;
-    bool has_ipv6 = ipv6_is_alias(config->self.ipv4);
+    bool has_ipv6 = ip_is_v6(config->self.ip);
     for (uint32_t i = 0; i < config->peer_count; i++) {
-        has_ipv6 = has_ipv6 || ipv6_is_alias(config->peers[i].ipv4);
+        has_ipv6 = has_ipv6 || ip_is_v6(config->peers[i].ip);
     }
     if (!udp && has_ipv6) {
         return fault_set(fault, FAULT_USAGE,
@@ -339,8 +339,8 @@ int ports_open(struct ports *ports, const struct ports_config *config, struct fa
     for (uint32_t i = 0; i < ports->count; i++) {
         uint32_t host = i < config->node_count ? i + 1 : CLIENT_HOST;
         ports->addresses[i] = spec->kind == NIC_UDP
-                                  ? (struct nic_address){.ipv4 = LOOPBACK}
-                                  : (struct nic_address){IPV4_BASE + host, UDP_PORT};
+                                  ? (struct nic_address){.ip = IP_V4(LOOPBACK)}
+                                  : (struct nic_address){IP_V4(IPV4_BASE + host), UDP_PORT};
     }
     int result = check_sets(config, fault);
     if (result != 0) {
@@ -479,7 +479,8 @@ bool ports_address_is_local(struct nic_address address)
     if (fd < 0) {
         return false;
     }
-    struct sockaddr_in local = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(address.ipv4)};
+    struct sockaddr_in local = {.sin_family = AF_INET,
+                                .sin_addr.s_addr = htonl(ip_to_v4(address.ip))};
     bool bound = bind(fd, (const struct sockaddr *)&local, sizeof(local)) == 0;
     (void)close(fd);
     return bound;

@@ -91,8 +91,10 @@ struct rig {
     uint8_t payload[RECORD_BYTES_MAX];
 };
 
-static const struct nic_address addresses[NODE_COUNT + 1] = {
-    {0x0a000001, 7001}, {0x0a000002, 7001}, {0x0a000003, 7001}, {0x0a000009, 7009}};
+static const struct nic_address addresses[NODE_COUNT + 1] = {{IP_V4(0x0a000001), 7001},
+                                                             {IP_V4(0x0a000002), 7001},
+                                                             {IP_V4(0x0a000003), 7001},
+                                                             {IP_V4(0x0a000009), 7009}};
 
 static uint64_t virtual_ns = NS_PER_SEC;
 static const struct disk_ops *memory_ops;

@@ -53,7 +53,7 @@ static void end_open(struct end *end, const char *name)
 /* It runs until a signal ends the process. */
 [[noreturn]] static void send_packets(struct end *end)
 {
-    const struct headers_end host = {mac_from_ipv4(IPV4), {IPV4, 1}};
+    const struct headers_end host = {mac_from_ipv4(IPV4), {IP_V4(IPV4), 1}};
     for (uint32_t i = 0; i < BURST; i++) {
         headers_build(end->buffers + i * BUFFER_BYTES, &host, &host, PAYLOAD_BYTES);
     }

@@ -175,7 +175,8 @@ static int open_floor(struct run *run, struct nic_address *leader, struct fault 
 {
     struct other *own = run->state;
     struct floor_run *floor = &run->floor;
-    struct nic_address address = {INADDR_LOOPBACK, 1}; /* The kernel chooses the real ports. */
+    struct nic_address address = {IP_V4(INADDR_LOOPBACK),
+                                  1}; /* The kernel chooses the real ports. */
     struct floor_nodes_config nodes = {
         .floor = {.node_count = own->sender.target->server_count,
                   .durable = own->sender.config.storage == TARGET_DURABLE},

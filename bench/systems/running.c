@@ -142,7 +142,7 @@ static void fork_floor(struct run *run)
             return;
         }
         if (options->floor_net_given && options->floor_net.kind != NIC_UDP) {
-            config.floor.addresses[i].ipv4 = options->floor_ipv4 + i;
+            config.floor.addresses[i].ip = ip_from_v4(options->floor_ipv4 + i);
         }
         config.nodes[i].namespace = options->floor_namespaces[i];
         config.nodes[i].folder = cluster->nodes[i].data;

@@ -3,7 +3,7 @@
 #ifndef ENGINE_BASE_KEPT_MEMBERS_H
 #define ENGINE_BASE_KEPT_MEMBERS_H
 
-#include "engine/base/ipv6.h"
+#include "engine/base/ip.h"
 #include "engine/base/limits.h"
 
 #include <stdint.h>

@@ -1,6 +1,6 @@
 base_sources = files(
   'assert.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'mem.c', 'portion.c', 'prng.c', 'ring.c',
-  'ipv6.c', 'reader_position.c', 'siphash.c',
+  'ip.c', 'reader_position.c', 'siphash.c',
   'flow/backoff.c', 'flow/round_trip.c', 'flow/window.c',
   'text/ascii.c', 'text/base64.c', 'text/date.c', 'text/name.c', 'text/units.c', 'thread/preemptions.c',
 )

@@ -7,8 +7,17 @@
 #include "engine/base/clock.h"
 #include "engine/config/host_names.h"
 
-/* The words of a row of thole_lookup.addresses. */
-enum { ADDRESS, FAMILY, MAY_HAVE_IPV4 };
+/* A row of thole_lookup.addresses has a node's address, or else the family in which to look for
+ * it, as config_host_resolve() takes them. The rows after the last node are zeros. */
+static_assert(sizeof(struct thole_lookup){}.addresses[0] == sizeof(struct ip_address),
+              "a row is one");
+
+static struct ip_address row_of(const struct thole_lookup *lookup, uint32_t slot)
+{
+    struct ip_address ip;
+    memcpy(&ip, lookup->addresses[slot], sizeof ip);
+    return ip;
+}
 
 /* An election alone causes no lookup, because a slow name server would prolong it. */
 bool thole_misses_node(const struct thole *client)
@@ -36,15 +45,14 @@ static bool begin(struct thole *client, struct thole_lookup *lookup)
         return false;
     }
     *lookup = (struct thole_lookup){0};
+    const struct ip_address family =
+        ip_is_v6(client->nic->self.ip) ? config_host_family(&client->config) : HOST_ANY_IPV4;
     for (uint32_t i = 0; i < client->config.node_count; i++) {
-        memcpy(lookup->hosts[i], client->config.nodes[i].host, CONFIG_HOST_BYTES);
-        lookup->addresses[i][ADDRESS] = client->config.nodes[i].address.ipv4;
-        lookup->addresses[i][FAMILY] = ipv6_is_alias(client->nic->self.ipv4)
-                                           ? config_host_family(&client->config)
-                                           : HOST_ANY_IPV4;
+        const struct config_node *node = &client->config.nodes[i];
+        memcpy(lookup->hosts[i], node->host, CONFIG_HOST_BYTES);
+        memcpy(lookup->addresses[i], ip_is_set(node->address.ip) ? &node->address.ip : &family,
+               sizeof family);
     }
-    lookup->addresses[0][MAY_HAVE_IPV4] =
-        config_has_only_hosts(&client->config) && client_uses_ipv6(client->core);
     return true;
 }
 
@@ -57,17 +65,19 @@ bool thole_lookup_begin(struct thole *client, struct thole_lookup *lookup)
 void thole_lookup_run(struct thole_lookup *lookup)
 {
     const char *hosts[THOLE_NODES_MAX];
+    bool has_only_hosts = true;
+    bool uses_ipv6 = false;
     for (uint32_t i = 0; i < THOLE_NODES_MAX; i++) {
         hosts[i] = lookup->hosts[i];
+        has_only_hosts = has_only_hosts && (hosts[i][0] != '\0' || !ip_is_set(row_of(lookup, i)));
+        uses_ipv6 = uses_ipv6 || ip_is_v6(row_of(lookup, i));
     }
-    bool takes_ipv4 = lookup->addresses[0][MAY_HAVE_IPV4] != 0 && config_hosts_have_ipv4(hosts);
+    bool takes_ipv4 = has_only_hosts && uses_ipv6 && config_hosts_have_ipv4(hosts);
     for (uint32_t i = 0; i < THOLE_NODES_MAX; i++) {
-        uint32_t *row = lookup->addresses[i];
-        uint32_t known = row[row[ADDRESS] != 0 ? ADDRESS : FAMILY];
-        uint32_t ipv4 = 0;
-        known = takes_ipv4 && ipv6_is_alias(known) ? HOST_ANY_IPV4 : known;
-        if (hosts[i][0] != '\0' && config_host_resolve(hosts[i], known, &ipv4) == 0) {
-            row[ADDRESS] = ipv4;
+        struct ip_address ip = row_of(lookup, i);
+        const struct ip_address known = takes_ipv4 && ip_is_v6(ip) ? HOST_ANY_IPV4 : ip;
+        if (hosts[i][0] != '\0' && config_host_resolve(hosts[i], known, &ip) == 0) {
+            memcpy(lookup->addresses[i], &ip, sizeof ip);
         }
     }
 }
@@ -76,8 +86,8 @@ void thole_lookup_end(struct thole *client, const struct thole_lookup *lookup)
 {
     for (uint32_t i = 0; i < client->config.node_count; i++) {
         struct config_node *node = &client->config.nodes[i];
-        if (node->host[0] != '\0' && lookup->addresses[i][ADDRESS] != 0) {
-            node->address = (struct nic_address){lookup->addresses[i][ADDRESS], node->port};
+        if (node->host[0] != '\0' && ip_is_host(row_of(lookup, i))) {
+            node->address = (struct nic_address){row_of(lookup, i), node->port};
             client_offer_address(client->core, node->id, node->address);
         }
     }

@@ -123,7 +123,7 @@ int thole_net_open(struct thole *client,
         port.peers[port.peer_count] = client->config.nodes[port.peer_count].address;
     }
     for (uint32_t i = 0; i < port.peer_count && port.spec.kind != NIC_UDP; i++) {
-        if (ipv6_is_alias(port.peers[i].ipv4)) {
+        if (ip_is_v6(port.peers[i].ip)) {
             char text[NIC_ADDRESS_BYTES];
             fault_set(fault, FAULT_USAGE,
                       "a node has the IPv6 address %s, but the port `%s` has only IPv4. Use the "
@@ -137,9 +137,9 @@ int thole_net_open(struct thole *client,
         return open(&client->nic, &port, fault);
     }
     /* While no host is found, the nodes may have either family. */
-    bool takes_both = config_host_family(&client->config) == 0 && nic_socket_has_ipv6();
+    bool takes_both = !ip_is_set(config_host_family(&client->config)) && nic_socket_has_ipv6();
     const struct nic_socket_config socket = {
-        .bind.ipv4 = takes_both ? IPV6_ANY : 0,
+        .bind.ip = takes_both ? IP_V6_ANY : IP_NONE,
         .peers = port.peers,
         .peer_count = port.peer_count,
         .frame_bytes_min = setup->only_asks ? WIRE_HEAD_BYTES_MAX : port.frame_bytes_min,

@@ -380,10 +380,10 @@ static uint32_t key_line(const struct parse *parse, enum config_key key)
 
 bool config_same_host(const struct config_node *a, const struct config_node *b)
 {
-    uint32_t own = a->address.ipv4;
-    uint32_t other = b->address.ipv4;
+    const struct ip_address own = a->address.ip;
+    const struct ip_address other = b->address.ip;
     return strcasecmp(a->host, b->host) == 0 &&
-           (own == other || (nic_is_loopback(own) && nic_is_loopback(other)));
+           (ip_equal(own, other) || (ip_is_loopback(own) && ip_is_loopback(other)));
 }
 
 bool config_same_data(const struct config_node *a, const struct config_node *b)
@@ -399,8 +399,8 @@ uint16_t config_node_port(const struct config_node *node)
 
 struct nic_address config_lifeline_address(const struct config_node *node)
 {
-    bool lacks_port = node->lifeline.ipv4 != 0 && node->lifeline.port == 0;
-    return (struct nic_address){node->lifeline.ipv4,
+    bool lacks_port = ip_is_set(node->lifeline.ip) && node->lifeline.port == 0;
+    return (struct nic_address){node->lifeline.ip,
                                 lacks_port ? config_node_port(node) : node->lifeline.port};
 }
 
@@ -427,14 +427,14 @@ static void check_pair(struct parse *parse, uint32_t slot, uint32_t earlier)
                "[node %u] has the same address as [node %u]", node->id, other->id);
     }
     if (node->address.port != 0 && other->address.port != 0 &&
-        !nic_same_family(node->address.ipv4, other->address.ipv4)) {
+        !ip_same_family(node->address.ip, other->address.ip)) {
         refuse(parse, parse->key_lines[slot][CONFIG_KEY_ADDRESS],
                "[node %u] has an %s address, and [node %u] one of %s: all nodes need the same "
                "family to reach each other",
-               node->id, nic_family_name(node->address.ipv4), other->id,
-               nic_family_name(other->address.ipv4));
+               node->id, ip_family_name(node->address.ip), other->id,
+               ip_family_name(other->address.ip));
     }
-    if (node->lifeline.ipv4 != 0 &&
+    if (ip_is_set(node->lifeline.ip) &&
         nic_address_equal(config_lifeline_address(node), config_lifeline_address(other))) {
         refuse(parse, parse->key_lines[slot][CONFIG_KEY_NODE_LIFELINE],
                "[node %u] has the same `lifeline` as [node %u]: give it another address, or a port "
@@ -734,11 +734,11 @@ struct nic_address config_listen_address(const struct config_node *node, enum ni
     if (node->listen.port == 0 || node->address.port == 0) {
         return node->address;
     }
-    if (nic_is_any(node->listen.ipv4) && kind != NIC_UDP) {
-        return (struct nic_address){node->address.ipv4, node->listen.port};
+    if (ip_is_any(node->listen.ip) && kind != NIC_UDP) {
+        return (struct nic_address){node->address.ip, node->listen.port};
     }
-    if (node->listen.ipv4 == 0 && ipv6_is_alias(node->address.ipv4)) {
-        return (struct nic_address){IPV6_ANY, node->listen.port};
+    if (!ip_is_set(node->listen.ip) && ip_is_v6(node->address.ip)) {
+        return (struct nic_address){IP_V6_ANY, node->listen.port};
     }
     return node->listen;
 }
@@ -766,7 +766,7 @@ void config_default_local(struct config *config, uint32_t node_count)
     for (uint32_t i = 0; i < node_count; i++) {
         struct config_node *node = &config->nodes[i];
         node->id = (uint8_t)(i + 1);
-        node->address = (struct nic_address){.ipv4 = 0x0a6f0001u + i, .port = 7000};
+        node->address = (struct nic_address){.ip = IP_V4(0x0a6f0001u + i), .port = 7000};
         memcpy(node->spec, "ring", sizeof "ring");
         snprintf(node->data, CONFIG_PATH_BYTES, "n%u", i + 1);
     }

@@ -102,7 +102,7 @@ static int check_pair(const struct config_node *node,
         struct config_node moved = *node;
         move_data(&moved, group);
         if (config_node_port(node) + GROUP_PORT_STEP * group == config_node_port(other) &&
-            node->address.ipv4 == other->address.ipv4) {
+            ip_equal(node->address.ip, other->address.ip)) {
             return fault_set(
                 fault, FAULT_USAGE,
                 "group %u of [node %u] would have port %u, which [node %u] has, because "

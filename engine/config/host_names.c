@@ -5,7 +5,6 @@
 #include "engine/base/text/ascii.h"
 #include "net/kernel/address.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -22,8 +21,8 @@
 
 bool config_host_is_group(const char *host)
 {
-    struct in_addr address;
-    return inet_pton(AF_INET, host, &address) == 1 && nic_ipv4_is_group(ntohl(address.s_addr));
+    struct ip_address ip;
+    return ip_parse_v4(host, strlen(host), &ip) && ip_is_group(ip);
 }
 
 bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t *port)
@@ -55,68 +54,68 @@ bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t 
     return true;
 }
 
-uint32_t config_host_family(const struct config *config)
+struct ip_address config_host_family(const struct config *config)
 {
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (config->nodes[i].address.port != 0) {
-            return ipv6_is_alias(config->nodes[i].address.ipv4) ? IPV6_ANY : HOST_ANY_IPV4;
+            return ip_is_v6(config->nodes[i].address.ip) ? IP_V6_ANY : HOST_ANY_IPV4;
         }
     }
-    return 0;
+    return IP_NONE;
 }
 
-/* An address of a host, in a form in which the lower bytes are the better choice. */
-struct candidate {
-    uint8_t is_new; /* It is not the known address. */
-    uint8_t is_loopback;
-    uint8_t bytes[sizeof(struct ipv6)]; /* In the order of the network. */
-};
-
-/* False: no node can have the address. */
-static bool read_candidate(const struct addrinfo *one, uint32_t known, struct candidate *candidate)
+/* Add an address at its place in the order, unless the list has it, or is full of better ones. */
+static void list_add(struct host_addresses *list, struct ip_address ip)
 {
-    union kernel_address address;
-    ASSERT(one->ai_addrlen <= sizeof address);
-    memcpy(&address, one->ai_addr, one->ai_addrlen);
-    if (one->ai_family == AF_INET) {
-        uint32_t ipv4 = ntohl(address.v4.sin_addr.s_addr);
-        *candidate = (struct candidate){ipv4 != known, nic_is_loopback(ipv4)};
-        memcpy(candidate->bytes, &address.v4.sin_addr, sizeof ipv4);
-        return ipv4 != 0 && !nic_ipv4_is_group(ipv4);
+    const struct ipv6 bytes = ip_to_v6(ip);
+    uint32_t place = 0;
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct ipv6 other = ip_to_v6(list->ips[i]);
+        int order = ip_is_loopback(ip) - ip_is_loopback(list->ips[i]);
+        order = order != 0 ? order : memcmp(&bytes, &other, sizeof bytes);
+        if (order == 0) {
+            return;
+        }
+        place += order > 0;
     }
-    struct ipv6 ipv6;
-    memcpy(candidate->bytes, &address.v6.sin6_addr, sizeof ipv6);
-    candidate->is_new =
-        !ipv6_find(known, &ipv6) || memcmp(&ipv6, candidate->bytes, sizeof ipv6) != 0;
-    candidate->is_loopback = IN6_IS_ADDR_LOOPBACK(&address.v6.sin6_addr) != 0;
-    memcpy(&ipv6, candidate->bytes, sizeof ipv6);
-    return ipv6_is_unicast(ipv6);
+    if (place < HOST_ADDRESSES_MAX) {
+        list->count += list->count < HOST_ADDRESSES_MAX;
+        memmove(&list->ips[place + 1], &list->ips[place], (list->count - 1 - place) * sizeof ip);
+        list->ips[place] = ip;
+    }
 }
 
-static int resolve_in_family(const char *host, uint32_t known, uint32_t *ipv4)
+int config_host_list(const char *host, struct ip_address known, struct host_addresses *list)
 {
     const struct addrinfo hints = {.ai_family = kernel_family(known), .ai_socktype = SOCK_DGRAM};
-    struct addrinfo *list = NULL;
-    int result = getaddrinfo(host, NULL, &hints, &list);
+    struct addrinfo *found = nullptr;
+    *list = (struct host_addresses){};
+    int result = getaddrinfo(host, nullptr, &hints, &found);
     if (result != 0) {
         return result;
     }
-    struct candidate best = {.is_new = UINT8_MAX};
-    for (const struct addrinfo *one = list; one != NULL; one = one->ai_next) {
-        struct candidate next;
-        if (read_candidate(one, known, &next) && memcmp(&next, &best, sizeof best) < 0) {
-            best = next;
+    for (const struct addrinfo *one = found; one != nullptr; one = one->ai_next) {
+        union kernel_address address;
+        ASSERT(one->ai_addrlen <= sizeof address);
+        memcpy(&address, one->ai_addr, one->ai_addrlen);
+        const struct ip_address ip = kernel_address_get(&address).ip;
+        if (ip_is_host(ip) && ip_same_family(ip, known)) {
+            list->has_known = list->has_known || ip_equal(ip, known);
+            list_add(list, ip);
         }
     }
-    freeaddrinfo(list);
-    if (best.is_new == UINT8_MAX) {
-        return EAI_NONAME;
+    freeaddrinfo(found);
+    return list->count > 0 ? 0 : EAI_NONAME;
+}
+
+static int resolve_in_family(const char *host, struct ip_address known, struct ip_address *ip)
+{
+    struct host_addresses list;
+    int result = config_host_list(host, known, &list);
+    if (result == 0) {
+        *ip = list.has_known ? known : list.ips[0];
     }
-    struct ipv6 ipv6;
-    memcpy(&ipv6, best.bytes, sizeof ipv6);
-    memcpy(ipv4, best.bytes, sizeof *ipv4);
-    *ipv4 = ipv6_is_alias(known) ? ipv6_name(ipv6) : ntohl(*ipv4);
-    return *ipv4 != 0 ? 0 : EAI_MEMORY;
+    return result;
 }
 
 /* Whether the system has answered that a host has no address of a family. */
@@ -125,10 +124,11 @@ static bool is_denial(int error)
     return error != 0 && error != EAI_AGAIN;
 }
 
-int config_host_resolve(const char *host, uint32_t known, uint32_t *ipv4)
+int config_host_resolve(const char *host, struct ip_address known, struct ip_address *ip)
 {
-    int result = resolve_in_family(host, known, ipv4);
-    bool has_ipv6 = known == 0 && is_denial(result) && resolve_in_family(host, IPV6_ANY, ipv4) == 0;
+    int result = resolve_in_family(host, known, ip);
+    bool has_ipv6 =
+        !ip_is_set(known) && is_denial(result) && resolve_in_family(host, IP_V6_ANY, ip) == 0;
     return has_ipv6 ? 0 : result;
 }
 
@@ -146,7 +146,8 @@ bool config_hosts_have_ipv4(const char *const hosts[NODES_MAX])
     uint32_t count = 0;
     uint32_t found_count = 0;
     for (; count < NODES_MAX && hosts[count][0] != '\0' && found_count < 2; count++) {
-        found_count += config_host_resolve(hosts[count], HOST_ANY_IPV4, &(uint32_t){0}) == 0;
+        found_count +=
+            config_host_resolve(hosts[count], HOST_ANY_IPV4, &(struct ip_address){}) == 0;
     }
     return found_count == 2 || found_count == count;
 }
@@ -171,11 +172,11 @@ static int check_addresses(const struct config *config, const char *path, struct
             const struct config_node *other = &config->nodes[k];
             if (nic_address_equal(node->address, other->address)) {
                 const struct config_node *named = node->host[0] != '\0' ? node : other;
-                char text[IPV6_TEXT_BYTES];
+                char text[IP_TEXT_BYTES];
                 fault_set(fault, FAULT_USAGE,
                           "%.200s:%u: [node %u] has the same address as [node %u]: `%.60s` is %s",
                           path, named->address_line, node->id, other->id, named->host,
-                          nic_host_text(node->address.ipv4, text));
+                          ip_text(node->address.ip, text));
                 return -EINVAL;
             }
         }
@@ -204,13 +205,13 @@ void config_host_look_up(const struct host_lookup *lookup)
     const struct timespec pause = {.tv_nsec = HOST_PAUSE_NS};
     struct config_node *node = lookup->node;
     uint64_t until_ns = is_own_name(node->host) ? clock_now_ns() + OWN_HOST_PATIENCE_NS : 0;
-    uint32_t ipv4 = 0;
-    while ((node->host_error = lookup->resolve(node->host, lookup->family, &ipv4)) == EAI_AGAIN &&
+    struct ip_address ip = {};
+    while ((node->host_error = lookup->resolve(node->host, lookup->family, &ip)) == EAI_AGAIN &&
            clock_now_ns() < until_ns) {
         (void)nanosleep(&pause, NULL);
     }
     if (node->host_error == 0) {
-        node->address = (struct nic_address){.ipv4 = ipv4, .port = node->port};
+        node->address = (struct nic_address){ip, node->port};
     }
 }
 
@@ -239,7 +240,7 @@ static void consider_ipv6(struct host_lookup *lookups, uint32_t count, struct ho
     }
     for (uint32_t i = 0; i < count; i++) {
         lookups[i].node->address = (struct nic_address){0};
-        lookups[i].family = IPV6_ANY;
+        lookups[i].family = IP_V6_ANY;
     }
     search.run(lookups, count);
     uint32_t with_ipv6 = 0;
@@ -251,7 +252,7 @@ static void consider_ipv6(struct host_lookup *lookups, uint32_t count, struct ho
         struct config_node *node = lookups[i].node;
         const struct nic_address unused = keeps_ipv4 ? node->address : addresses[i];
         node->has_both_families =
-            ((with_ipv4 & with_ipv6) >> i & 1) != 0 && !nic_is_loopback(unused.ipv4);
+            ((with_ipv4 & with_ipv6) >> i & 1) != 0 && !ip_is_loopback(unused.ip);
         if (keeps_ipv4) {
             node->address = addresses[i];
             node->host_error = errors[i];
@@ -266,17 +267,17 @@ int config_host_resolve_all(struct config *config,
 {
     struct host_lookup lookups[NODES_MAX];
     uint32_t count = 0;
-    uint32_t family = config_host_family(config);
+    const struct ip_address family = config_host_family(config);
     for (struct config_node *node = config->nodes; node < config->nodes + config->node_count;
          node++) {
         if (node->host[0] != '\0' && node->address.port == 0) {
             node->has_both_families = false;
-            lookups[count++] =
-                (struct host_lookup){node, search.resolve, family != 0 ? family : HOST_ANY_IPV4};
+            lookups[count++] = (struct host_lookup){node, search.resolve,
+                                                    ip_is_set(family) ? family : HOST_ANY_IPV4};
         }
     }
     search.run(lookups, count);
-    if (family == 0) {
+    if (!ip_is_set(family)) {
         consider_ipv6(lookups, count, search);
     }
     return check_addresses(config, path, fault);
@@ -294,20 +295,20 @@ void config_host_fault(const struct config *config,
                   node->host, node->address_line, node->id);
         return;
     }
-    uint32_t family = config_host_family(config);
+    const struct ip_address family = config_host_family(config);
     char among[sizeof " in IPv4, which the other nodes use"] = "";
-    if (family != 0) {
+    if (ip_is_set(family)) {
         (void)snprintf(among, sizeof among, " in %s, which the other nodes use",
-                       nic_family_name(family));
+                       ip_family_name(family));
     }
     fault_set(
         fault, node->host_error == EAI_AGAIN ? FAULT_UNAVAILABLE : FAULT_ENVIRONMENT,
         "the host %.100s of [node %u], line %u of the configuration, is not found%s: %s. Check "
         "it with `getent ahosts%s %.100s`; a host in /etc/hosts needs no name server",
         node->host, node->id, node->address_line, among, gai_strerror(node->host_error),
-        family == 0             ? ""
-        : ipv6_is_alias(family) ? "v6"
-                                : "v4",
+        !ip_is_set(family) ? ""
+        : ip_is_v6(family) ? "v6"
+                           : "v4",
         node->host);
 }
 
@@ -319,19 +320,19 @@ int config_host_check_self(const struct config *config,
         config_host_fault(config, self, fault);
         return -EDESTADDRREQ;
     }
-    if (self->host[0] == '\0' || !nic_is_loopback(self->address.ipv4)) {
+    if (self->host[0] == '\0' || !ip_is_loopback(self->address.ip)) {
         return 0;
     }
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct nic_address other = config->nodes[i].address;
-        if (other.port != 0 && !nic_is_loopback(other.ipv4)) {
-            char text[IPV6_TEXT_BYTES];
+        if (other.port != 0 && !ip_is_loopback(other.ip)) {
+            char text[IP_TEXT_BYTES];
             fault_set(
                 fault, FAULT_ENVIRONMENT,
                 "this machine's host name %.100s, line %u of the configuration, has the address "
                 "%s here, which node %u cannot reach: write the machine's address on the "
                 "network in /etc/hosts",
-                self->host, self->address_line, nic_host_text(self->address.ipv4, text),
+                self->host, self->address_line, ip_text(self->address.ip, text),
                 config->nodes[i].id);
             return -EHOSTUNREACH;
         }
@@ -345,18 +346,18 @@ int config_host_check_family(const struct config_node *self,
 {
     char text[NIC_ADDRESS_BYTES];
     const struct nic_address own = config_listen_address(self, kind);
-    if (kind != NIC_UDP && (ipv6_is_alias(own.ipv4) || ipv6_is_alias(self->address.ipv4))) {
+    if (kind != NIC_UDP && (ip_is_v6(own.ip) || ip_is_v6(self->address.ip))) {
         fault_set(
             fault, FAULT_USAGE,
             "[node %u] has the IPv6 address %s, but the port `%s` has only IPv4. Use the port "
             "`udp`, or IPv4 addresses",
-            self->id, nic_address_text(ipv6_is_alias(own.ipv4) ? own : self->address, text),
+            self->id, nic_address_text(ip_is_v6(own.ip) ? own : self->address, text),
             nic_kind_name(kind));
-    } else if (!nic_is_any(own.ipv4) && !nic_same_family(own.ipv4, self->address.ipv4)) {
+    } else if (!ip_is_any(own.ip) && !ip_same_family(own.ip, self->address.ip)) {
         fault_set(fault, FAULT_USAGE,
                   "[node %u] has an %s address, so it cannot reach the other nodes from `listen = "
                   "%s`. Use an address of that family, or 0.0.0.0 for all",
-                  self->id, nic_family_name(self->address.ipv4), nic_address_text(own, text));
+                  self->id, ip_family_name(self->address.ip), nic_address_text(own, text));
     } else {
         return 0;
     }
@@ -375,7 +376,7 @@ bool config_resolve_address(const char *text, struct nic_address *address)
         return true;
     }
     if (!config_host_parse(plain, host, &found.port) ||
-        config_host_resolve(host, 0, &found.ipv4) != 0) {
+        config_host_resolve(host, IP_NONE, &found.ip) != 0) {
         return false;
     }
     *address = found;

@@ -10,20 +10,35 @@
 
 #include "engine/config/config.h"
 
-#define HOST_ANY_IPV4 UINT32_MAX /* Like IPV6_ANY, it only names a family. */
+constexpr struct ip_address HOST_ANY_IPV4 =
+    IP_V4(UINT32_MAX); /* Like IP_V6_ANY, it names a family. */
 
-/* One of these two, for the nodes of a configuration; 0: no node has an address. */
-uint32_t config_host_family(const struct config *config);
+/* One of these two, for the nodes of a configuration; IP_NONE: no node has an address. */
+struct ip_address config_host_family(const struct config *config);
 
 /* Resolves a host name. Returns 0 and sets the address, or returns an error of getaddrinfo().
  * `known` is the last known address, which is kept while the host has it. Only addresses of its
- * family count. 0: those of IPv4 count, or those of IPv6 if the host has no others. */
-typedef int (*config_host_resolver)(const char *host, uint32_t known, uint32_t *ipv4);
+ * family count. IP_NONE: those of IPv4 count, or those of IPv6 if the host has no others. */
+typedef int (*config_host_resolver)(const char *host,
+                                    struct ip_address known,
+                                    struct ip_address *ip);
 
 /* The same through getaddrinfo(), which uses /etc/hosts, DNS or what else the system is configured
  * for. Blocks. Of several addresses it chooses the lowest one, so that all nodes choose the same.
  * It chooses a loopback address only if there is no other. */
-MUST_USE int config_host_resolve(const char *host, uint32_t known, uint32_t *ipv4);
+MUST_USE int config_host_resolve(const char *host, struct ip_address known, struct ip_address *ip);
+
+/* The first addresses of a host, in the order in which that function prefers them. */
+constexpr uint32_t HOST_ADDRESSES_MAX = 32;
+struct host_addresses {
+    struct ip_address ips[HOST_ADDRESSES_MAX];
+    uint32_t count;
+    bool has_known;
+};
+
+/* List those of the family of `known`. Blocks, and returns like the function above. */
+MUST_USE int
+config_host_list(const char *host, struct ip_address known, struct host_addresses *list);
 
 /* Whether the file has no IP address as an `address`, so that lookups decide the family. */
 bool config_has_only_hosts(const struct config *config);
@@ -36,7 +51,7 @@ bool config_hosts_have_ipv4(const char *const hosts[NODES_MAX]);
 struct host_lookup {
     struct config_node *node;
     config_host_resolver resolve;
-    uint32_t family; /* As `known`. */
+    struct ip_address family; /* As `known`. */
 };
 
 /* Set the node's address or its host_error. */

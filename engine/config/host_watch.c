@@ -31,31 +31,31 @@ struct watched_host {
     bool watched;
     uint16_t port;
     char name[CONFIG_HOST_BYTES];
-    uint32_t known;         /* The newest address; only the thread uses it. */
-    _Atomic uint32_t found; /* A new address for the poll loop; 0: none. */
+    struct ip_address known; /* The newest address. Only the thread changes it, under the lock. */
+    atomic_bool is_new;      /* The poll loop has not collected it. */
     struct schedule schedule;
 };
 
 struct member_host {
     char name[CONFIG_HOST_BYTES]; /* "": none. */
     struct schedule schedule;     /* The lock does not protect it. */
-    uint32_t ipv4;                /* 0: not found yet. */
+    struct ip_address ip;         /* IP_NONE: not found yet. */
     bool has_result; /* The host was found, or the system has said that there is none. */
 };
 
 /* It is never freed, because its thread may still resolve a name when the node stops. */
 struct host_watch {
     struct watched_host hosts[NODES_MAX];
-    uint32_t family;      /* See config_host_family(). */
-    bool may_take_ipv4;   /* It is that of a client whose file has only host names. */
-    bool active;          /* The thread runs. */
-    sem_t wake;           /* A rate has risen, or a member has a new host. */
-    uint64_t hurry_count; /* Only the poll loop uses it. */
-    pthread_mutex_t members_lock;
+    struct ip_address family; /* See config_host_family(). */
+    bool may_take_ipv4;       /* It is that of a client whose file has only host names. */
+    bool active;              /* The thread runs. */
+    sem_t wake;               /* A rate has risen, or a member has a new host. */
+    uint64_t hurry_count;     /* Only the poll loop uses it. */
+    pthread_mutex_t lock;
     struct member_host members[NODE_ID_MAX + 1];
 };
 
-static struct host_watch client_watch = {.members_lock = PTHREAD_MUTEX_INITIALIZER};
+static struct host_watch client_watch = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* UINT64_MAX: never. A host is looked up at least at the rate `least`. */
 static uint64_t find_due_ns(struct schedule *schedule, enum host_watch_rate least)
@@ -87,20 +87,22 @@ static bool hosts_have_ipv4(const struct host_watch *watch)
 }
 
 /* Look the host up if that is due. Returns when to call this again, like the next function. */
-static uint64_t resolve_listed(const struct host_watch *watch, struct watched_host *host)
+static uint64_t resolve_listed(struct host_watch *watch, struct watched_host *host)
 {
     uint64_t due_ns = find_due_ns(&host->schedule, HOST_WATCH_NEVER);
     if (due_ns > clock_now_ns()) {
         return due_ns;
     }
-    uint32_t ipv4 = 0;
-    uint32_t known = host->known != 0 ? host->known : watch->family;
-    if (watch->may_take_ipv4 && ipv6_is_alias(known) && hosts_have_ipv4(watch)) {
+    struct ip_address ip = {};
+    struct ip_address known = ip_is_set(host->known) ? host->known : watch->family;
+    if (watch->may_take_ipv4 && ip_is_v6(known) && hosts_have_ipv4(watch)) {
         known = HOST_ANY_IPV4;
     }
-    if (config_host_resolve(host->name, known, &ipv4) == 0 && ipv4 != host->known) {
-        host->known = ipv4;
-        atomic_store_explicit(&host->found, ipv4, memory_order_release);
+    if (config_host_resolve(host->name, known, &ip) == 0 && !ip_equal(ip, host->known)) {
+        (void)pthread_mutex_lock(&watch->lock);
+        host->known = ip;
+        host->is_new = true;
+        (void)pthread_mutex_unlock(&watch->lock);
     }
     note_lookup(&host->schedule);
     return 0;
@@ -109,26 +111,26 @@ static uint64_t resolve_listed(const struct host_watch *watch, struct watched_ho
 static uint64_t resolve_member(struct host_watch *watch, struct member_host *host)
 {
     char name[CONFIG_HOST_BYTES];
-    (void)pthread_mutex_lock(&watch->members_lock);
+    (void)pthread_mutex_lock(&watch->lock);
     memcpy(name, host->name, sizeof name);
-    uint32_t known = host->ipv4;
-    (void)pthread_mutex_unlock(&watch->members_lock);
+    const struct ip_address known = host->ip;
+    (void)pthread_mutex_unlock(&watch->lock);
     if (name[0] == '\0') {
         return UINT64_MAX;
     }
     uint64_t due_ns =
-        find_due_ns(&host->schedule, known == 0 ? HOST_WATCH_OFTEN : HOST_WATCH_NEVER);
+        find_due_ns(&host->schedule, ip_is_set(known) ? HOST_WATCH_NEVER : HOST_WATCH_OFTEN);
     if (due_ns > clock_now_ns()) {
         return due_ns;
     }
-    uint32_t ipv4 = 0;
-    int error = config_host_resolve(name, known != 0 ? known : watch->family, &ipv4);
-    (void)pthread_mutex_lock(&watch->members_lock);
+    struct ip_address ip = {};
+    int error = config_host_resolve(name, ip_is_set(known) ? known : watch->family, &ip);
+    (void)pthread_mutex_lock(&watch->lock);
     if (error != EAI_AGAIN && strcmp(host->name, name) == 0) {
-        host->ipv4 = error == 0 ? ipv4 : host->ipv4;
+        host->ip = error == 0 ? ip : host->ip;
         host->has_result = true;
     }
-    (void)pthread_mutex_unlock(&watch->members_lock);
+    (void)pthread_mutex_unlock(&watch->lock);
     note_lookup(&host->schedule);
     return 0;
 }
@@ -199,7 +201,7 @@ static bool add_host(const struct config_node *node, struct watched_host *host)
     }
     host->watched = true;
     host->port = node->port;
-    host->known = node->address.ipv4;
+    host->known = node->address.ip;
     host->schedule.looked_ns = clock_now_ns();
     memcpy(host->name, node->host, sizeof host->name);
     return true;
@@ -220,7 +222,7 @@ int host_watch_start(struct host_watch **started,
         fault_set(fault, FAULT_ENVIRONMENT, "no memory to watch the host names of the peers");
         return -ENOMEM;
     }
-    result = pthread_mutex_init(&watch->members_lock, NULL);
+    result = pthread_mutex_init(&watch->lock, NULL);
     ASSERT(result == 0);
     *started = watch;
     watch->family = config_host_family(config);
@@ -278,12 +280,13 @@ uint64_t host_watch_hurry_count(const struct host_watch *watch)
 bool host_watch_collect(struct host_watch *watch, uint32_t slot, struct nic_address *address)
 {
     struct watched_host *host = &watch->hosts[slot];
-    uint32_t ipv4 =
-        watch->active ? atomic_exchange_explicit(&host->found, 0, memory_order_acquire) : 0;
-    if (ipv4 != 0) {
-        *address = (struct nic_address){ipv4, host->port};
+    if (!host->is_new || pthread_mutex_trylock(&watch->lock) != 0) {
+        return false;
     }
-    return ipv4 != 0;
+    *address = (struct nic_address){host->known, host->port};
+    host->is_new = false;
+    (void)pthread_mutex_unlock(&watch->lock);
+    return true;
 }
 
 enum host_watch_result host_watch_member(struct host_watch *watch,
@@ -295,18 +298,18 @@ enum host_watch_result host_watch_member(struct host_watch *watch,
     struct member_host *host = &watch->members[node];
     char name[CONFIG_HOST_BYTES] = "";
     bool is_host = config_host_parse(text, name, &address->port);
-    if (pthread_mutex_trylock(&watch->members_lock) != 0) {
+    if (pthread_mutex_trylock(&watch->lock) != 0) {
         return HOST_WATCH_PENDING;
     }
     bool is_new = strcmp(host->name, name) != 0;
     if (is_new) {
         memcpy(host->name, name, sizeof name);
-        host->ipv4 = 0;
+        host->ip = IP_NONE;
         host->has_result = false;
     }
-    address->ipv4 = host->ipv4;
+    address->ip = host->ip;
     bool has_result = host->has_result;
-    (void)pthread_mutex_unlock(&watch->members_lock);
+    (void)pthread_mutex_unlock(&watch->lock);
     set_rate(watch, &host->schedule, is_host ? rate : HOST_WATCH_NEVER);
     if (is_new && is_host) {
         hurry(watch, &host->schedule);
@@ -314,5 +317,5 @@ enum host_watch_result host_watch_member(struct host_watch *watch,
     if (!has_result) {
         return HOST_WATCH_PENDING;
     }
-    return address->ipv4 != 0 ? HOST_WATCH_FOUND : HOST_WATCH_NOT_FOUND;
+    return ip_is_set(address->ip) ? HOST_WATCH_FOUND : HOST_WATCH_NOT_FOUND;
 }

@@ -214,7 +214,7 @@ static bool read_groups(const char *value, uint32_t *count)
 bool config_parse_address(const char *text, struct nic_address *address)
 {
     struct nic_address read;
-    if (!nic_address_parse(text, &read) || nic_is_any(read.ipv4) || read.port == 0) {
+    if (!nic_address_parse(text, &read) || ip_is_any(read.ip) || read.port == 0) {
         return false;
     }
     *address = read;
@@ -233,7 +233,7 @@ static bool read_lifeline(const char *value, struct config_node *node)
     char plain[CONFIG_HOST_BYTES];
     ASSERT(node != NULL);
     return ascii_text(value, plain, sizeof plain) && nic_address_parse(plain, &node->lifeline) &&
-           !nic_is_any(node->lifeline.ipv4);
+           !ip_is_any(node->lifeline.ip);
 }
 
 static bool read_address(const char *value, struct config_node *node)
@@ -496,8 +496,8 @@ const char *config_key_value(const struct config *config,
         return node->listen.port != 0 ? nic_address_text(node->listen, text) : text;
     case VALUE_NODE_LIFELINE:
         text[0] = '\0';
-        return node->lifeline.ipv4 != 0 ? nic_address_text(config_lifeline_address(node), text)
-                                        : text;
+        return ip_is_set(node->lifeline.ip) ? nic_address_text(config_lifeline_address(node), text)
+                                            : text;
     case VALUE_DATA:
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%s", node->data);
         break;

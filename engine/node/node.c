@@ -166,7 +166,7 @@ static void add_address_texts(struct node *node, struct replica_config *replica)
 
 static uint64_t memory_bytes(const struct node_config *config, const struct replica_config *replica)
 {
-    bool listens_on_all = nic_is_any(config_listen_address(config->self, NIC_UDP).ipv4);
+    bool listens_on_all = ip_is_any(config_listen_address(config->self, NIC_UDP).ip);
     return replica_memory_bytes(replica) + nic_socket_memory_bytes(NIC_RUN_BUFFERS) +
            (listens_on_all ? nic_socket_sources_bytes() : 0) + node_disk_memory_bytes(config) +
            4ull * PAGE_BYTES;

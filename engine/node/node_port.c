@@ -65,7 +65,7 @@ static int open_socket(struct node *node, struct fault *fault)
     }
     struct nic_socket_config config = {
         .bind = listen_address(node),
-        .source_ipv4 = nic_is_any(listen_address(node).ipv4) ? node->config.self->address.ipv4 : 0,
+        .source = ip_is_any(listen_address(node).ip) ? node->config.self->address.ip : IP_NONE,
         .accept = cluster_accept(cluster),
         .clients = &clients,
         .peers = peers,
@@ -181,11 +181,6 @@ static int open_device(struct node *nodes, uint32_t count, struct fault *fault)
 
 int node_device_open(struct node *nodes, uint32_t count, struct fault *fault)
 {
-    const struct config *cluster = nodes->config.cluster;
-    for (uint32_t i = 0; i < cluster->node_count; i++) { /* Until the process ends. */
-        ipv6_hold(cluster->nodes[i].address.ipv4);
-        ipv6_hold(cluster->nodes[i].lifeline.ipv4);
-    }
     int result = config_host_check_family(nodes->config.self, nodes->config.spec->kind, fault);
     return result != 0 || is_socket(nodes) ? result : open_device(nodes, count, fault);
 }
@@ -260,18 +255,19 @@ void node_port_report_arp(struct node *node)
     const struct config *cluster = node->config.cluster;
     for (uint32_t i = 0; i < cluster->node_count && !is_socket(node); i++) {
         const struct config_node *peer = &cluster->nodes[i];
-        if (peer->address.ipv4 == 0 || (node->arp_reported >> peer->id & 1) != 0 ||
+        if (!ip_is_set(peer->address.ip) || (node->arp_reported >> peer->id & 1) != 0 ||
             node->nic->link_is_down) {
             continue;
         }
-        uint32_t hop = nic_dpdk_port_silent_hop(node->nic, peer->address.ipv4, ARP_REPORT_NS);
+        uint32_t hop =
+            nic_dpdk_port_silent_hop(node->nic, ip_to_v4(peer->address.ip), ARP_REPORT_NS);
         if (hop == 0) {
             continue;
         }
         node->arp_reported |= 1ull << peer->id;
         fprintf(node->out, "port cannot reach node %u: %u.%u.%u.%u answers no ARP. %s\n", peer->id,
                 hop >> 24, hop >> 16 & 255u, hop >> 8 & 255u, hop & 255u,
-                hop != peer->address.ipv4 ? "Check that gateway"
+                hop != ip_to_v4(peer->address.ip) ? "Check that gateway"
                 : nic_dpdk_port_facts(node->nic).shares_address
                     ? "If it runs in another subnet, the interface needs a route through a gateway"
                     : "If it runs in another subnet, the port's spec needs `,gateway=A.B.C.D/N`");

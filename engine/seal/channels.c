@@ -13,10 +13,9 @@ static uint32_t slot_of(const struct seal *seal, const struct channel *channel)
     return (uint32_t)(channel - seal->channels);
 }
 
-/* The factor is random, so a sender cannot choose addresses that collide. */
 static uint32_t *bucket_of(struct seal *seal, struct nic_address address)
 {
-    uint64_t hash = ((uint64_t)address.ipv4 << 16 | address.port) * seal->hash_factor >> 32;
+    uint64_t hash = nic_address_hash(address, seal->hash_factor);
     return &seal->buckets[hash * seal->slot_count >> 32];
 }
 
@@ -114,12 +113,6 @@ bool seal_is_same_node(struct nic *nic, struct nic_address one, struct nic_addre
                                                      channel_choose(to_seal(nic), other, false));
 }
 
-/* So other senders cannot end the channel of a client by displacing its IPv6 address. */
-static bool holds_address(const struct channel *channel)
-{
-    return channel->state == CHANNEL_PROVEN && !channel->is_initiator;
-}
-
 void channel_end(struct seal *seal, struct channel *channel)
 {
     ASSERT(channel->state != CHANNEL_FREE);
@@ -129,7 +122,6 @@ void channel_end(struct seal *seal, struct channel *channel)
         from = &seal->channels[*from - 1].next;
     }
     *from = channel->next;
-    ipv6_release(holds_address(channel) ? channel->address.ipv4 : 0);
     seal->state->proven_count -= channel->state == CHANNEL_PROVEN;
     struct cached_cipher *cached = seal->state->ciphers[slot_of(seal, channel) % SEAL_CIPHERS];
     for (uint32_t i = 0; i < DIRECTION_COUNT; i++) {
@@ -202,7 +194,6 @@ void channel_enter(struct seal *seal, struct channel *channel, enum channel_stat
         channel->made_order = ++seal->state->order;
     }
     channel->state = state;
-    ipv6_hold(holds_address(channel) ? channel->address.ipv4 : 0);
     seal->counters.sessions_made += state == CHANNEL_PROVEN;
     seal->state->proven_count += state == CHANNEL_PROVEN;
     struct channel *oldest = NULL;

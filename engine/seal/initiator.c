@@ -254,7 +254,7 @@ initiator_origin(struct seal *seal, struct prefix_layout prefix, struct nic_addr
         bool is_named = prefix.kind == WIRE_REFUSED && channel->state == CHANNEL_PROVEN
                             ? channel->remote_number == prefix.channel
                             : channel->is_initiator && channel->number == prefix.channel;
-        if (!is_named || channel->address.ipv4 != source.ipv4) {
+        if (!is_named || !ip_equal(channel->address.ip, source.ip)) {
             continue;
         }
         if (channel->address.port == source.port) {

@@ -88,7 +88,7 @@ struct wire_members {
     bool wants_ipv6;
 };
 
-/* MEMBERS_REPLY: the payload is `count` times struct wire_member, ascending by id, then with
+/* MEMBERS_REPLY: the payload is `count` times struct member_layout, ascending by id, then with
  * `has_ipv6` as many times struct ipv6, and then the requested address. */
 struct wire_members_reply {
     uint64_t index;  /* Of the configuration's entry; 0: not known, below LEVEL_MEMBERS. */
@@ -105,26 +105,30 @@ struct wire_members_reply {
     bool has_ipv6;
 };
 
-/* A member in the payload, in this layout. Only a leader sets the last three. In a frame, a member
- * with IPv6 has `ipv4` 0 and a port; wire_member_at() gives it its alias. */
+/* Only a leader sets the last three. */
 struct wire_member {
     uint64_t store;
-    uint32_t ipv4; /* Where the node expects this member; 0: it does not know. */
-    uint16_t port;
+    struct nic_address address; /* Where the node expects this member; zeros: it does not know. */
     uint8_t id;
-    uint8_t is_working;       /* 1: see raft_working_members(). */
+    bool is_working;          /* See raft_working_members(). */
     uint64_t missing_entries; /* Committed ones that the member has not acknowledged. */
     uint64_t missing_bytes;
 };
-static_assert(sizeof(struct wire_member) == 32, "no padding");
 
-static inline struct nic_address wire_member_address(const struct wire_member *member)
-{
-    return (struct nic_address){member->ipv4, member->port};
-}
+/* The same in the payload. A member with IPv6 has `ipv4` 0 and a port. */
+struct member_layout {
+    uint64_t store;
+    uint32_t ipv4;
+    uint16_t port;
+    uint8_t id;
+    uint8_t is_working;
+    uint64_t missing_entries;
+    uint64_t missing_bytes;
+};
+static_assert(sizeof(struct member_layout) == 32, "no padding");
 
 #define WIRE_MEMBERS_BYTES_MAX                                                                     \
-    (NODES_MAX * (uint32_t)(sizeof(struct wire_member) + sizeof(struct ipv6)) +                    \
+    (NODES_MAX * (uint32_t)(sizeof(struct member_layout) + sizeof(struct ipv6)) +                  \
      MEMBER_ADDRESS_BYTES)
 
 /* CHANGE: change the members. With RAFT_ADD and RAFT_MOVE the payload is the address as typed.

@@ -12,37 +12,46 @@ static_assert(WIRE_HEADER_BYTES + sizeof(struct members_reply_layout) + WIRE_MEM
                   ENTRY_FRAME_BYTES_MIN,
               "every port accepts a list of members");
 
-/* Decoding names no address, because the receiver may not accept the frame. */
-static struct wire_member member_as_sent(const struct wire_frame *reply, uint32_t at)
+static struct member_layout member_as_sent(const struct wire_frame *reply, uint32_t at)
 {
-    struct wire_member member;
+    struct member_layout member;
     ASSERT(at < reply->members_reply.count);
     memcpy(&member, reply->payload + at * sizeof member, sizeof member);
     return member;
 }
 
-static struct ipv6 ipv6_at(const struct wire_frame *frame, size_t offset)
+static struct ip_address ipv6_at(const struct wire_frame *frame, size_t offset)
 {
     struct ipv6 address;
     memcpy(&address, frame->payload + offset, sizeof address);
-    return address;
+    return ip_from_v6(address);
 }
 
-static struct ipv6 member_ipv6(const struct wire_frame *reply, uint32_t at)
+static bool is_ipv6_host(struct ip_address ip)
 {
-    size_t first = reply->members_reply.count * sizeof(struct wire_member);
+    return ip_is_v6(ip) && ip_is_host(ip);
+}
+
+/* IP_V6_ANY: the member has none. */
+static struct ip_address member_ipv6(const struct wire_frame *reply, uint32_t at)
+{
+    size_t first = reply->members_reply.count * sizeof(struct member_layout);
     return reply->members_reply.has_ipv6 ? ipv6_at(reply, first + at * sizeof(struct ipv6))
-                                         : (struct ipv6){{0}};
+                                         : IP_V6_ANY;
 }
 
 struct wire_member wire_member_at(const struct wire_frame *reply, uint32_t at)
 {
-    struct wire_member member = member_as_sent(reply, at);
-    const struct ipv6 ipv6 = member_ipv6(reply, at);
-    member.ipv4 = nic_ipv4_is_group(member.ipv4) ? 0 : member.ipv4;
-    member.ipv4 = ipv6_is_zero(ipv6) ? member.ipv4 : ipv6_name(ipv6);
-    member.port = member.ipv4 == 0 ? 0 : member.port;
-    return member;
+    const struct member_layout sent = member_as_sent(reply, at);
+    const struct ip_address ip = sent.ipv4 != 0 ? ip_from_v4(sent.ipv4) : member_ipv6(reply, at);
+    return (struct wire_member){
+        .store = sent.store,
+        .address = ip_is_host(ip) ? (struct nic_address){ip, sent.port} : (struct nic_address){},
+        .id = sent.id,
+        .is_working = sent.is_working != 0,
+        .missing_entries = sent.missing_entries,
+        .missing_bytes = sent.missing_bytes,
+    };
 }
 
 static void set_payload(struct wire_frame *frame, uint8_t *payload, size_t at, const char *text)
@@ -65,44 +74,39 @@ void wire_members_write(struct wire_frame *reply,
     bool has_ipv6 = false;
     ASSERT(count <= NODES_MAX);
     for (size_t i = 0; i < count; i++) {
-        struct wire_member member = members[i];
-        if (ipv6_is_alias(member.ipv4)) {
-            bool is_sent = wants_ipv6 && ipv6_find(member.ipv4, &addresses[i]);
-            member.ipv4 = 0;
-            member.port = is_sent ? member.port : 0;
-            has_ipv6 = has_ipv6 || is_sent;
+        const struct wire_member *member = &members[i];
+        const struct ip_address ip = member->address.ip;
+        const struct member_layout sent = {
+            .store = member->store,
+            .ipv4 = ip_to_v4(ip),
+            .port = wants_ipv6 || !ip_is_v6(ip) ? member->address.port : 0,
+            .id = member->id,
+            .is_working = member->is_working,
+            .missing_entries = member->missing_entries,
+            .missing_bytes = member->missing_bytes,
+        };
+        memcpy(payload + i * sizeof sent, &sent, sizeof sent);
+        if (wants_ipv6 && ip_is_v6(ip)) {
+            addresses[i] = ip_to_v6(ip);
+            has_ipv6 = true;
         }
-        memcpy(payload + i * sizeof member, &member, sizeof member);
     }
+    size_t list_bytes = count * sizeof(struct member_layout);
     size_t ipv6_bytes = has_ipv6 ? count * sizeof *addresses : 0;
-    memcpy(payload + count * sizeof *members, addresses, ipv6_bytes);
+    memcpy(payload + list_bytes, addresses, ipv6_bytes);
     reply->members_reply.has_ipv6 = has_ipv6;
-    set_payload(reply, payload, count * sizeof *members + ipv6_bytes, text);
+    set_payload(reply, payload, list_bytes + ipv6_bytes, text);
 }
 
 void wire_change_write(struct wire_frame *frame,
                        const char *text,
                        uint8_t payload[WIRE_ADDRESS_BYTES_MAX])
 {
-    struct nic_address *address = &frame->change.address;
-    struct ipv6 ipv6 = {{0}};
-    bool is_ipv6 = ipv6_is_alias(address->ipv4);
-    (void)ipv6_find(address->ipv4, &ipv6);
+    const struct nic_address address = frame->change.address;
+    const struct ipv6 ipv6 = ip_to_v6(address.ip);
     memcpy(payload, &ipv6, sizeof ipv6);
-    address->ipv4 = is_ipv6 ? 0 : address->ipv4;
-    set_payload(frame, payload, is_ipv6 ? sizeof ipv6 : 0, address->port != 0 ? text : "");
-}
-
-static bool change_has_ipv6(const struct wire_frame *frame)
-{
-    return frame->change.address.ipv4 == 0 && frame->change.address.port != 0;
-}
-
-struct nic_address wire_change_address(const struct wire_frame *frame)
-{
-    struct nic_address address = frame->change.address;
-    address.ipv4 = change_has_ipv6(frame) ? ipv6_name(ipv6_at(frame, 0)) : address.ipv4;
-    return address;
+    set_payload(frame, payload, ip_is_v6(address.ip) ? sizeof ipv6 : 0,
+                address.port != 0 ? text : "");
 }
 
 void wire_members_configuration(const struct wire_frame *reply,
@@ -119,7 +123,7 @@ void wire_members_configuration(const struct wire_frame *reply,
         .member_count = members->count,
     };
     for (uint32_t i = 0; i < members->count; i++) {
-        const struct wire_member member = member_as_sent(reply, i);
+        const struct member_layout member = member_as_sent(reply, i);
         configuration->members[i] = (struct raft_member){member.id, member.store};
     }
 }
@@ -129,9 +133,9 @@ static uint32_t text_offset(const struct wire_frame *frame)
 {
     const uint32_t ipv6_bytes = sizeof(struct ipv6);
     if (frame->header.kind == WIRE_CHANGE) {
-        return change_has_ipv6(frame) ? ipv6_bytes : 0;
+        return ip_is_v6(frame->change.address.ip) ? ipv6_bytes : 0;
     }
-    return frame->members_reply.count * ((uint32_t)sizeof(struct wire_member) +
+    return frame->members_reply.count * ((uint32_t)sizeof(struct member_layout) +
                                          (frame->members_reply.has_ipv6 ? ipv6_bytes : 0));
 }
 
@@ -166,11 +170,11 @@ static bool members_are_valid(const struct wire_frame *reply)
 {
     struct raft_configuration configuration;
     for (uint32_t i = 0; i < reply->members_reply.count; i++) {
-        const struct wire_member member = member_as_sent(reply, i);
-        const struct ipv6 ipv6 = member_ipv6(reply, i);
-        bool is_addressed = ipv6_is_zero(ipv6)
+        const struct member_layout member = member_as_sent(reply, i);
+        const struct ip_address ipv6 = member_ipv6(reply, i);
+        bool is_addressed = ip_equal(ipv6, IP_V6_ANY)
                                 ? (member.ipv4 == 0) == (member.port == 0)
-                                : ipv6_is_unicast(ipv6) && member.ipv4 == 0 && member.port != 0;
+                                : is_ipv6_host(ipv6) && member.ipv4 == 0 && member.port != 0;
         if (member.is_working > 1 || !is_addressed ||
             (member.missing_entries | member.missing_bytes) >= NUMBER_LIMIT) {
             return false;
@@ -218,7 +222,7 @@ static enum wire_reason change_decode(const struct head_layout *head, struct wir
     }
     if ((fixed->old != 0) != (fixed->kind == RAFT_REPLACE) ||
         (fixed->store != 0 && fixed->kind != RAFT_ADD) || (fixed->ipv4 != 0 && !has_address) ||
-        nic_ipv4_is_group(fixed->ipv4) || (fixed->port != 0) != has_address ||
+        ip_is_group(ip_from_v4(fixed->ipv4)) || (fixed->port != 0) != has_address ||
         (out->payload_bytes != 0) != has_address) {
         return WIRE_DROP_bad_field;
     }
@@ -228,12 +232,15 @@ static enum wire_reason change_decode(const struct head_layout *head, struct wir
                  .old = fixed->old,
                  .store = fixed->store},
         .base_index = fixed->base_index,
-        .address = {fixed->ipv4, fixed->port},
+        .address = {IP_V4(fixed->ipv4), fixed->port},
     };
-    bool is_valid = text_is_valid(out) &&
-                    (!change_has_ipv6(out) ||
-                     (out->payload_bytes > text_offset(out) && ipv6_is_unicast(ipv6_at(out, 0))));
-    return is_valid ? WIRE_DROP_ok : WIRE_DROP_bad_field;
+    if (has_address && fixed->ipv4 == 0) {
+        if (out->payload_bytes <= sizeof(struct ipv6) || !is_ipv6_host(ipv6_at(out, 0))) {
+            return WIRE_DROP_bad_field;
+        }
+        out->change.address.ip = ipv6_at(out, 0);
+    }
+    return text_is_valid(out) ? WIRE_DROP_ok : WIRE_DROP_bad_field;
 }
 
 static enum wire_reason change_reply_decode(const struct head_layout *head, struct wire_frame *out)
@@ -283,8 +290,7 @@ static void change_encode(const struct wire_change *change, struct change_layout
 {
     fixed->base_index = change->base_index;
     fixed->store = change->what.store;
-    ASSERT(!ipv6_is_alias(change->address.ipv4)); /* See wire_change_write(). */
-    fixed->ipv4 = change->address.ipv4;
+    fixed->ipv4 = ip_to_v4(change->address.ip); /* wire_change_write() writes IPv6. */
     fixed->port = change->address.port;
     fixed->kind = (uint8_t)change->what.kind;
     fixed->node = change->what.node;

@@ -645,9 +645,6 @@ void wire_change_write(struct wire_frame *frame,
                        const char *text,
                        uint8_t payload[WIRE_ADDRESS_BYTES_MAX]);
 
-/* The address of a received CHANGE, with the alias for IPv6. Port 0: it has none. */
-struct nic_address wire_change_address(const struct wire_frame *frame);
-
 /* Reader number `at` of a POSITION_REPLY. */
 struct reader_position wire_reader_at(const struct wire_frame *reply, uint32_t at);
 

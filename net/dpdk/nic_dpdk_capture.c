@@ -193,11 +193,9 @@ struct frame_view {
     uint32_t body_bytes;
 };
 
-/* A socket on all addresses has the address 0 in either family. */
 static struct headers_end end_of(struct nic_address address)
 {
-    address.ipv4 = nic_is_any(address.ipv4) ? 0 : address.ipv4;
-    return (struct headers_end){mac_from_ipv4(address.ipv4), address};
+    return (struct headers_end){mac_from_ipv4(ip_to_v4(address.ip)), address};
 }
 
 /* Queue a frame of a socket, after headers such as the kernel may have sent. */
@@ -207,7 +205,7 @@ static void frame_queue(struct nic_capture *capture,
                         enum pcapng_direction direction)
 {
     uint32_t frame_bytes = frame->head_bytes + frame->body_bytes;
-    bool is_ipv6 = ipv6_is_alias(frame->from.ipv4) && ipv6_is_alias(frame->to.ipv4);
+    bool is_ipv6 = ip_is_v6(frame->from.ip) && ip_is_v6(frame->to.ip);
     uint32_t headers_bytes = is_ipv6 ? HEADERS_IPV6_BYTES : HEADERS_BYTES;
     struct rte_mbuf *buffer = buffer_alloc(capture, headers_bytes + frame_bytes);
     if (buffer == NULL) {
@@ -419,7 +417,7 @@ static int port_choose(struct nic_capture *capture, struct nic *nic)
  * route. */
 static uint32_t packet_bytes_max(const struct nic *nic)
 {
-    uint32_t headers_bytes = ipv6_is_alias(nic->self.ipv4) ? HEADERS_IPV6_BYTES : HEADERS_BYTES;
+    uint32_t headers_bytes = ip_is_v6(nic->self.ip) ? HEADERS_IPV6_BYTES : HEADERS_BYTES;
     return nic->ops == &nic_port_ops ? nic_dpdk_port_facts(nic).mtu + ETHERNET_BYTES
                                      : headers_bytes + FRAME_BYTES_MAX;
 }

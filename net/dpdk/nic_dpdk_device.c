@@ -138,7 +138,7 @@ static int device_configure(const struct start *start)
     struct steering *steering = &start->device->steering;
     *steering = (struct steering){.device_id = start->device->id,
                                   .vlan = (uint16_t)plan->spec->vlan,
-                                  .ipv4 = plan->config->self.ipv4,
+                                  .ipv4 = ip_to_v4(plan->config->self.ip),
                                   .queue_count = start->pair_count,
                                   .udp_ports = &start->port->udp_ports[start->first],
                                   .is_pci = plan->spec->kind == NIC_PCI,

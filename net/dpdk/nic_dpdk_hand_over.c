@@ -31,7 +31,7 @@ static uint32_t destination_of(const struct nic_queue *from, const struct rte_mb
         return TO_ALL;
     }
     if (ethertype != ETHERTYPE_IPV4 || packet[OFFSET_IPV4_PROTOCOL] != PROTOCOL_UDP ||
-        bytes_load32(packet + OFFSET_IPV4_TO) != from->nic.self.ipv4) {
+        bytes_load32(packet + OFFSET_IPV4_TO) != ip_to_v4(from->nic.self.ip)) {
         return TO_ANY;
     }
     uint32_t udp_port = bytes_load16(packet + OFFSET_UDP_TO);

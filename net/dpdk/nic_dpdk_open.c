@@ -89,7 +89,7 @@ static int queues_create(struct nic_port *port, const struct port_plan *plan, st
         if (queue == NULL) {
             return memory_fault(fault);
         }
-        queue->nic.self.ipv4 = plan->config->self.ipv4;
+        queue->nic.self.ip = plan->config->self.ip;
         queue->nic.self.port = plan->queues[number].udp_port;
         queue->port = port;
         queue->number = number;
@@ -115,7 +115,7 @@ packets_filter(const struct nic_port *port, const struct port_plan *plan, struct
         return 0;
     }
     struct filter filter;
-    filter_packets(&filter, plan->config->self.ipv4);
+    filter_packets(&filter, ip_to_v4(plan->config->self.ip));
     for (uint32_t i = 0; i < port->queue_count; i++) {
         filter_packets_add(&filter, plan->queues[i].udp_port, &plan->queues[i].accept);
     }
@@ -151,7 +151,7 @@ static struct mac mac_choose(const struct nic_queue *queue)
     if (!needs_own && rte_eth_macaddr_get(queue->device_id, &address) == 0) {
         memcpy(mac.bytes, address.addr_bytes, MAC_BYTES);
     }
-    return mac_is_unicast(&mac) ? mac : mac_from_ipv4(queue->nic.self.ipv4);
+    return mac_is_unicast(&mac) ? mac : mac_from_ipv4(ip_to_v4(queue->nic.self.ip));
 }
 
 /* From DPDK 26.03 on the tap driver drops packets to addresses that it does not know. Earlier
@@ -308,11 +308,11 @@ static int address_acquire(const struct nic_port *port, struct fault *fault)
         return 0;
     }
     for (uint32_t i = 0; i < PORT_PROBES; i++) {
-        nic_queue_send_arp(first, 0, first->nic.self.ipv4);
+        nic_queue_send_arp(first, 0, ip_to_v4(first->nic.self.ip));
         segment_listen(port, PORT_PROBE_NS);
     }
     if (first->nic.counters.rx_arp_conflicts > 0) {
-        uint32_t ipv4 = first->nic.self.ipv4;
+        uint32_t ipv4 = ip_to_v4(first->nic.self.ip);
         fault_set(
             fault, FAULT_ENVIRONMENT,
             "the address %u.%u.%u.%u is taken: another host on this segment replies to ARP "
@@ -322,7 +322,7 @@ static int address_acquire(const struct nic_port *port, struct fault *fault)
         return -EADDRINUSE;
     }
     first->has_address = true;
-    nic_queue_send_arp(first, first->nic.self.ipv4, first->nic.self.ipv4);
+    nic_queue_send_arp(first, ip_to_v4(first->nic.self.ip), ip_to_v4(first->nic.self.ip));
     return 0;
 }
 
@@ -336,7 +336,7 @@ static void peers_resolve(const struct nic_port *port, const struct nic_port_con
         if (!endpoint_route(&first->endpoint, config->peers[i], first->now_ns, &mac,
                             &wanted_ipv4) &&
             wanted_ipv4 != 0) {
-            nic_queue_send_arp(first, first->nic.self.ipv4, wanted_ipv4);
+            nic_queue_send_arp(first, ip_to_v4(first->nic.self.ip), wanted_ipv4);
         }
     }
     segment_listen(port, config->peer_count > 0 ? RESOLVE_NS : 0);
@@ -400,7 +400,7 @@ static int requirements_check(const struct nic_port_config *config,
         result = interface_check(&needs, interface, fault);
         plan->shares_address = interface_shares_address(&needs);
     } else if (result == 0) {
-        result = interface_address_check(spec, config->self.ipv4, fault);
+        result = interface_address_check(spec, ip_to_v4(config->self.ip), fault);
     }
     if (result == 0 && spec->kind == NIC_TAP) {
         result = interface_tap_check(spec, fault);
@@ -452,7 +452,7 @@ int nic_dpdk_port_huge_pages_check(const struct nic_spec *spec,
 static int xdp_start(struct nic_port *port, struct fault *fault)
 {
     const struct xdp_match match = {
-        .ipv4 = port->config.self.ipv4,
+        .ipv4 = ip_to_v4(port->config.self.ip),
         .vlan = (uint16_t)port->spec.vlan,
         .udp_ports = port->udp_ports,
         .udp_port_count = port->plan.shares_address ? port->queue_count : 0,

@@ -48,7 +48,7 @@ static void findings_read(struct nic_queue *queue)
         queue->nic.link_is_down = is_down;
         queue->nic.counters.link_losses += is_down;
         if (!is_down && queue->has_address) {
-            nic_queue_send_arp(queue, queue->nic.self.ipv4, queue->nic.self.ipv4);
+            nic_queue_send_arp(queue, ip_to_v4(queue->nic.self.ip), ip_to_v4(queue->nic.self.ip));
         }
     }
 }
@@ -350,7 +350,7 @@ static struct rte_mbuf *frame_build(struct nic_queue *queue, const struct nic_se
     }
     bool known = endpoint_route(&queue->endpoint, send->to, queue->now_ns, &to.mac, &wanted_ipv4);
     if (UNLIKELY(wanted_ipv4 != 0)) {
-        nic_queue_send_arp(queue, queue->nic.self.ipv4, wanted_ipv4);
+        nic_queue_send_arp(queue, ip_to_v4(queue->nic.self.ip), wanted_ipv4);
     }
     if (UNLIKELY(!known)) {
         queue->awaits_arp = queue->facts.shares_address || queue->facts.needs_steering;

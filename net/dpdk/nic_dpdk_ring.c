@@ -146,8 +146,10 @@ static void ring_rx_release(struct nic *nic, const struct nic_frame *frames, uin
 static struct ring_port *destination_find(const struct ring_port *port, struct nic_address to)
 {
     struct ring_group *group = port->group;
+    const uint32_t ipv4 = ip_to_v4(to.ip);
     for (uint32_t i = 0; i < group->count; i++) {
-        if (nic_address_equal(group->ports[i].nic.self, to)) {
+        const struct nic_address *self = &group->ports[i].nic.self;
+        if (ip_v4_number(self->ip) == ipv4 && self->port == to.port) {
             return &group->ports[i];
         }
     }
@@ -462,7 +464,7 @@ static int group_fill(struct ring_group *group, const struct nic_ring_config *co
         struct ring_port *port = &group->ports[i];
         port->group = group;
         port->self.address = config->addresses[i];
-        port->self.mac = mac_from_ipv4(config->addresses[i].ipv4);
+        port->self.mac = mac_from_ipv4(ip_to_v4(config->addresses[i].ip));
         port->nic.ops = &ring_ops;
         port->nic.self = config->addresses[i];
         port->nic.frame_bytes_max = config->frame_bytes_max;

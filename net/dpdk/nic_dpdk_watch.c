@@ -62,10 +62,10 @@ static bool is_readdressed(const struct watch_target *target, const struct inter
     if (!is_thorough(target)) {
         return !mac_equal(&now->mac, &target->interface->mac);
     }
-    if (interface_is_local_address(target->self.address.ipv4) == target->shares_address) {
+    if (interface_is_local_address(ip_to_v4(target->self.address.ip)) == target->shares_address) {
         return false; /* The list of addresses takes memory, so it only confirms a change. */
     }
-    int found = interface_kernel_address(target->self.address.ipv4, NULL, holder, text);
+    int found = interface_kernel_address(ip_to_v4(target->self.address.ip), NULL, holder, text);
     return found >= 0 && (found > 0) != target->shares_address;
 }
 

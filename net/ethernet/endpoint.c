@@ -12,7 +12,7 @@ void endpoint_init(struct endpoint *endpoint,
                    struct nic_counters *counters)
 {
     ASSERT(mac_is_unicast(&self->mac));
-    ASSERT(self->address.ipv4 != 0);
+    ASSERT(ip_to_v4(self->address.ip) != 0);
     endpoint->self = *self;
     endpoint->counters = counters;
     endpoint->accept = (struct nic_accept){0};
@@ -49,7 +49,8 @@ static void change_count(struct nic_counters *counters, enum neighbour_change ch
 static bool needs_gateway(const struct endpoint *endpoint, uint32_t ipv4)
 {
     const struct endpoint_gateway *gateway = &endpoint->gateway;
-    return gateway->ipv4 != 0 && ((ipv4 ^ endpoint->self.address.ipv4) & gateway->mask) != 0;
+    return gateway->ipv4 != 0 &&
+           ((ipv4 ^ ip_v4_number(endpoint->self.address.ip)) & gateway->mask) != 0;
 }
 
 /* As in RFC 826, a packet for this address teaches its sender's MAC address, and any other
@@ -70,7 +71,7 @@ arp_receive(struct endpoint *endpoint, uint8_t *packet, uint32_t *packet_bytes, 
         return ENDPOINT_DROPPED;
     }
     counters->rx_arp++;
-    uint32_t own = self->address.ipv4;
+    uint32_t own = ip_to_v4(self->address.ip);
     if (found.sender_ipv4 == own) {
         counters->rx_arp_conflicts++;
         return ENDPOINT_DROPPED;
@@ -100,7 +101,7 @@ icmp_receive(struct endpoint *endpoint, uint8_t *packet, uint32_t *packet_bytes,
 {
     uint32_t ipv4_bytes = bytes_load16(packet + OFFSET_IPV4_BYTES);
     ASSERT(ETHERNET_BYTES + ipv4_bytes <= *packet_bytes);
-    if (bytes_load32(packet + OFFSET_IPV4_TO) != endpoint->self.address.ipv4) {
+    if (bytes_load32(packet + OFFSET_IPV4_TO) != ip_v4_number(endpoint->self.address.ip)) {
         endpoint->counters->rx_not_mine++;
         return ENDPOINT_DROPPED;
     }
@@ -135,10 +136,11 @@ enum endpoint_verdict endpoint_receive(struct endpoint *endpoint,
         }
         struct mac from;
         memcpy(from.bytes, packet + MAC_BYTES, MAC_BYTES);
-        if (LIKELY(mac_is_unicast(&from) && found->from.ipv4 != 0)) {
-            if (!needs_gateway(endpoint, found->from.ipv4)) { /* Else `from` is a router's. */
-                change_count(endpoint->counters, neighbours_learn(&endpoint->neighbours,
-                                                                  found->from.ipv4, &from, now_ns));
+        const uint32_t ipv4 = ip_v4_number(found->from.ip);
+        if (LIKELY(mac_is_unicast(&from) && ipv4 != 0)) {
+            if (!needs_gateway(endpoint, ipv4)) { /* Else `from` is a router's. */
+                change_count(endpoint->counters,
+                             neighbours_learn(&endpoint->neighbours, ipv4, &from, now_ns));
             }
             return ENDPOINT_FRAME;
         }
@@ -209,12 +211,13 @@ bool endpoint_route(struct endpoint *endpoint,
                     uint32_t *wanted_ipv4)
 {
     *wanted_ipv4 = 0;
-    if (UNLIKELY(to.ipv4 == 0 || to.ipv4 == endpoint->self.address.ipv4)) {
+    const uint32_t ipv4 = ip_to_v4(to.ip);
+    if (UNLIKELY(ipv4 == 0 || ipv4 == ip_v4_number(endpoint->self.address.ip))) {
         endpoint->counters->tx_unknown++;
         return false;
     }
-    uint32_t hop = next_hop(endpoint, to.ipv4, now_ns);
-    if (hop != to.ipv4) {
+    uint32_t hop = next_hop(endpoint, ipv4, now_ns);
+    if (hop != ipv4) {
         neighbours_keep_router(&endpoint->neighbours, hop, now_ns);
     }
     enum neighbour_lookup lookup = neighbours_find(&endpoint->neighbours, hop, now_ns, mac);
@@ -225,7 +228,7 @@ bool endpoint_route(struct endpoint *endpoint,
     if (lookup == NEIGHBOUR_AGEING) {
         return true;
     }
-    const struct mac *heard = neighbours_peek(&endpoint->neighbours, to.ipv4, now_ns);
+    const struct mac *heard = neighbours_peek(&endpoint->neighbours, ipv4, now_ns);
     if (heard == NULL) {
         endpoint->counters->tx_unresolved++;
         return false;

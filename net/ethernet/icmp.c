@@ -18,7 +18,7 @@ uint32_t icmp_build_reply(uint8_t *packet, uint32_t ipv4_bytes, const struct hea
     memcpy(sender.bytes, packet + MAC_BYTES, MAC_BYTES);
     uint32_t icmp_bytes = ipv4_bytes - IPV4_BYTES;
     if (memcmp(packet, self->mac.bytes, MAC_BYTES) != 0 || !mac_is_unicast(&sender) ||
-        bytes_load32(packet + OFFSET_IPV4_TO) != self->address.ipv4 ||
+        bytes_load32(packet + OFFSET_IPV4_TO) != ip_to_v4(self->address.ip) ||
         bytes_load16(packet + OFFSET_ICMP) != ECHO_REQUEST ||
         bytes_sum(packet + OFFSET_ICMP, icmp_bytes) != UINT16_MAX) {
         return 0;
@@ -26,7 +26,7 @@ uint32_t icmp_build_reply(uint8_t *packet, uint32_t ipv4_bytes, const struct hea
     memcpy(packet, sender.bytes, MAC_BYTES);
     memcpy(packet + MAC_BYTES, self->mac.bytes, MAC_BYTES);
     bytes_store32(packet + OFFSET_IPV4_TO, bytes_load32(packet + OFFSET_IPV4_FROM));
-    bytes_store32(packet + OFFSET_IPV4_FROM, self->address.ipv4);
+    bytes_store32(packet + OFFSET_IPV4_FROM, ip_to_v4(self->address.ip));
     packet[OFFSET_IPV4_TTL] = IPV4_TTL;
     headers_checksum_write(packet);
     bytes_store16(packet + OFFSET_ICMP, ECHO_REPLY);

@@ -1,10 +1,6 @@
 /* address.c: see address.h. */
 #include "net/kernel/address.h"
 
-#include <errno.h>
-
-#define MAPPED_AT 12u /* Where a mapped address has that of IPv4. */
-
 int kernel_socket(int family, int type)
 {
     int fd = socket(family, type, 0);
@@ -14,59 +10,35 @@ int kernel_socket(int family, int type)
     return fd;
 }
 
-bool kernel_address_set(union kernel_address *out, int family, struct nic_address address)
+void kernel_address_set(union kernel_address *out, int family, struct nic_address address)
 {
-    const struct in_addr ipv4 = {htonl(address.ipv4)};
-    struct ipv6 ipv6 = {{0}};
-    bool is_ipv6 = ipv6_is_alias(address.ipv4);
-    if (is_ipv6 && (family == AF_INET || !ipv6_find(address.ipv4, &ipv6))) {
-        *out = (union kernel_address){.v6.sin6_family = (sa_family_t)family};
-        return false;
-    }
     if (family == AF_INET) {
-        out->v4 = (struct sockaddr_in){AF_INET, htons(address.port), ipv4};
-        return true;
+        out->v4 = (struct sockaddr_in){
+            AF_INET, ip_is_v6(address.ip) ? 0 : htons(address.port), {htonl(ip_to_v4(address.ip))}};
+    } else {
+        out->v6 = (struct sockaddr_in6){AF_INET6, htons(address.port),
+                                        .sin6_addr = kernel_ipv6_of(address.ip)};
     }
-    out->v6 = (struct sockaddr_in6){AF_INET6, htons(address.port)};
-    memcpy(&out->v6.sin6_addr, &ipv6, sizeof ipv6);
-    if (!is_ipv6) {
-        memset(&out->v6.sin6_addr.s6_addr[MAPPED_AT - 2], 0xff, 2);
-        memcpy(&out->v6.sin6_addr.s6_addr[MAPPED_AT], &ipv4, sizeof ipv4);
-    }
-    return true;
-}
-
-static bool set_in_own_family(union kernel_address *out, struct nic_address address)
-{
-    bool is_known = kernel_address_set(out, kernel_family(address.ipv4), address);
-    errno = is_known ? errno : EADDRNOTAVAIL;
-    return is_known;
 }
 
 int kernel_bind(int fd, struct nic_address address)
 {
     union kernel_address own;
-    return set_in_own_family(&own, address)
-               ? bind(fd, &own.any, kernel_address_bytes(own.any.sa_family))
-               : -1;
+    kernel_address_set(&own, kernel_family(address.ip), address);
+    return bind(fd, &own.any, kernel_address_bytes(own.any.sa_family));
 }
 
 int kernel_connect(int fd, struct nic_address address)
 {
     union kernel_address to;
-    return set_in_own_family(&to, address)
-               ? connect(fd, &to.any, kernel_address_bytes(to.any.sa_family))
-               : -1;
+    kernel_address_set(&to, kernel_family(address.ip), address);
+    return connect(fd, &to.any, kernel_address_bytes(to.any.sa_family));
 }
 
-uint32_t kernel_ipv6_host(const struct in6_addr *bytes)
+struct nic_address kernel_bound_address(int fd)
 {
-    if (IN6_IS_ADDR_V4MAPPED(bytes)) {
-        uint32_t ipv4;
-        memcpy(&ipv4, &bytes->s6_addr[MAPPED_AT], sizeof ipv4);
-        return nic_ipv4_is_group(ntohl(ipv4)) ? 0 : ntohl(ipv4);
-    }
-    struct ipv6 address;
-    memcpy(&address, bytes, sizeof address);
-    return IN6_IS_ADDR_LINKLOCAL(bytes) || ipv6_is_zero(address) ? 0 : ipv6_meet(address);
+    union kernel_address bound = {.v6 = {}};
+    int result = getsockname(fd, &bound.any, &(socklen_t){sizeof bound});
+    ASSERT(result == 0);
+    return kernel_address_get(&bound);
 }

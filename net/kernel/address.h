@@ -13,9 +13,9 @@ union kernel_address {
     struct sockaddr_in6 v6;
 };
 
-static inline int kernel_family(uint32_t host)
+static inline int kernel_family(struct ip_address ip)
 {
-    return ipv6_is_alias(host) ? AF_INET6 : AF_INET;
+    return ip_is_v6(ip) ? AF_INET6 : AF_INET;
 }
 
 static inline socklen_t kernel_address_bytes(int family)
@@ -27,24 +27,36 @@ static inline socklen_t kernel_address_bytes(int family)
 int kernel_socket(int family, int type);
 
 /* Write the address for a socket of `family`. One of AF_INET6 reaches IPv4 through a mapped
- * address. Returns false if the socket cannot reach the address, or if its alias is forgotten.
- * `out` then has port 0, to which the kernel sends nothing. */
-bool kernel_address_set(union kernel_address *out, int family, struct nic_address address);
+ * address. One of AF_INET gets port 0 for IPv6, to which the kernel sends nothing. */
+void kernel_address_set(union kernel_address *out, int family, struct nic_address address);
 
 /* Like bind() and connect(), on a socket of the address's family. */
 int kernel_bind(int fd, struct nic_address address);
 int kernel_connect(int fd, struct nic_address address);
 
-/* The IPv4 address that is mapped into `bytes`, or else an alias from ipv6_meet(). 0: there is
- * none. A link-local address gets none, because two links may have the same. Nor does `::`,
- * because the kernel would send a reply to its own loopback. */
-uint32_t kernel_ipv6_host(const struct in6_addr *bytes);
+struct nic_address kernel_bound_address(int fd);
+
+static inline struct in6_addr kernel_ipv6_of(struct ip_address ip)
+{
+    const struct ipv6 bytes = ip_to_v6(ip);
+    struct in6_addr address;
+    memcpy(&address, &bytes, sizeof address);
+    return address;
+}
+
+static inline struct ip_address kernel_ipv6_get(const struct in6_addr *address)
+{
+    struct ipv6 bytes;
+    memcpy(&bytes, address, sizeof bytes);
+    return ip_from_v6(bytes);
+}
 
 static inline struct nic_address kernel_address_get(const union kernel_address *from)
 {
-    uint32_t host = LIKELY(from->any.sa_family == AF_INET) ? ntohl(from->v4.sin_addr.s_addr)
-                                                           : kernel_ipv6_host(&from->v6.sin6_addr);
-    return (struct nic_address){host, ntohs(from->v4.sin_port)}; /* Both have the port there. */
+    const struct ip_address ip = LIKELY(from->any.sa_family == AF_INET)
+                                     ? ip_from_v4(ntohl(from->v4.sin_addr.s_addr))
+                                     : kernel_ipv6_get(&from->v6.sin6_addr);
+    return (struct nic_address){ip, ntohs(from->v4.sin_port)}; /* Both have the port there. */
 }
 
 #endif

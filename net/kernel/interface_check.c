@@ -168,7 +168,7 @@ bool interface_shares_address(const struct interface_needs *needs)
     char holder[INTERFACE_NAME_BYTES];
     char text[INTERFACE_ADDRESS_BYTES];
     return spec->kind == NIC_AF_XDP && spec->vlan == 0 && !needs->is_for_clients &&
-           interface_kernel_address(needs->self.ipv4, spec->device, holder, text) > 0;
+           interface_kernel_address(ip_to_v4(needs->self.ip), spec->device, holder, text) > 0;
 }
 
 static int address_check(const struct interface_needs *needs,
@@ -176,12 +176,12 @@ static int address_check(const struct interface_needs *needs,
                          struct fault *fault)
 {
     if (!interface_shares_address(needs)) {
-        return interface_address_check(needs->spec, needs->self.ipv4, fault);
+        return interface_address_check(needs->spec, ip_to_v4(needs->self.ip), fault);
     }
     struct shared_nic trial;
     int result = shared_nic_open(&trial, &needs->self, interface, 0, fault);
     shared_nic_close(&trial);
-    return result == 0 ? gateway_check(needs->spec, needs->self.ipv4, fault) : result;
+    return result == 0 ? gateway_check(needs->spec, ip_to_v4(needs->self.ip), fault) : result;
 }
 
 static bool is_bond(const char *kind)
@@ -379,7 +379,7 @@ int interface_check_requirement(enum interface_requirement requirement,
     case INTERFACE_USE:
         return use_check(spec, interface, fault);
     case INTERFACE_ADDRESS:
-        return needs->self.ipv4 == 0 ? 0 : address_check(needs, interface, fault);
+        return !ip_is_set(needs->self.ip) ? 0 : address_check(needs, interface, fault);
     case INTERFACE_PINNED:
         return pinned_check(spec, needs->pinned_bytes, fault);
     case INTERFACE_QUEUES:

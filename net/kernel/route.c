@@ -42,28 +42,28 @@ static void add(struct route_request *request, uint16_t type, const void *value,
 }
 
 /* Returns the length of the address in bits. */
-static uint8_t add_host(struct route_request *request, uint16_t type, uint32_t host)
+static uint8_t add_host(struct route_request *request, uint16_t type, struct ip_address host)
 {
     union kernel_address address;
-    (void)kernel_address_set(&address, request->route.rtm_family, (struct nic_address){host});
+    kernel_address_set(&address, request->route.rtm_family, (struct nic_address){host});
     bool is_ipv4 = request->route.rtm_family == AF_INET;
     size_t bytes = is_ipv4 ? sizeof address.v4.sin_addr : sizeof address.v6.sin6_addr;
     add(request, type, is_ipv4 ? (void *)&address.v4.sin_addr : &address.v6.sin6_addr, bytes);
     return (uint8_t)(8 * bytes);
 }
 
-static struct route_request request_of(const struct routes *routes, uint32_t to_ipv4)
+static struct route_request request_of(const struct routes *routes, struct ip_address to)
 {
     struct route_request request = {
         .header = {.nlmsg_len = NLMSG_LENGTH(sizeof request.route),
                    .nlmsg_type = RTM_GETROUTE,
                    .nlmsg_flags = NLM_F_REQUEST},
-        .route.rtm_family = (uint8_t)kernel_family(to_ipv4),
+        .route.rtm_family = (uint8_t)kernel_family(to),
     };
-    if (!nic_is_any(routes->from_ipv4)) {
-        request.route.rtm_src_len = add_host(&request, RTA_SRC, routes->from_ipv4);
+    if (!ip_is_any(routes->from)) {
+        request.route.rtm_src_len = add_host(&request, RTA_SRC, routes->from);
     }
-    request.route.rtm_dst_len = add_host(&request, RTA_DST, to_ipv4);
+    request.route.rtm_dst_len = add_host(&request, RTA_DST, to);
     add(&request, RTA_OIF, &routes->interface_index, sizeof routes->interface_index); /* 0: any. */
     return request;
 }
@@ -118,13 +118,13 @@ static uint32_t find_mtu(int fd, struct route_request *request)
     return mtu;
 }
 
-uint32_t route_mtu_before_icmp(uint32_t from_ipv4, uint32_t to_ipv4)
+uint32_t route_mtu_before_icmp(struct ip_address from, struct ip_address to)
 {
     int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
     if (fd < 0) {
         return 0;
     }
-    struct route_request request = request_of(&(struct routes){.from_ipv4 = from_ipv4}, to_ipv4);
+    struct route_request request = request_of(&(struct routes){.from = from}, to);
     uint32_t mtu = find_mtu(fd, &request);
     (void)close(fd);
     return mtu;
@@ -154,7 +154,7 @@ void routes_close(struct routes *routes)
 
 uint32_t routes_next_hop(const struct routes *routes, uint32_t to_ipv4)
 {
-    const struct route_request request = request_of(routes, to_ipv4);
+    const struct route_request request = request_of(routes, ip_from_v4(to_ipv4));
     struct route_reply reply;
     uint32_t gateway = 0;
     (void)copy(find(ask(routes->ask_fd, &request, &reply), RTA_GATEWAY), &gateway, sizeof gateway);

@@ -2,18 +2,18 @@
 #ifndef NET_KERNEL_ROUTE_H
 #define NET_KERNEL_ROUTE_H
 
-#include <stdint.h>
+#include "engine/base/ip.h"
 
 /* For some minutes after an ICMP message, IP_MTU reports the size in that message. If that is so
  * for this destination, return the MTU of its route or interface. Otherwise return 0, also where a
- * sandbox forbids netlink. Addresses are as in struct nic_address; `from_ipv4` may be 0. */
-uint32_t route_mtu_before_icmp(uint32_t from_ipv4, uint32_t to_ipv4);
+ * sandbox forbids netlink. `from` may be IP_NONE. */
+uint32_t route_mtu_before_icmp(struct ip_address from, struct ip_address to);
 
 /* The routes from one address through one interface. No call blocks or allocates. */
 struct routes {
     int ask_fd; /* -1: closed, like the next. */
     int change_fd;
-    uint32_t from_ipv4;
+    struct ip_address from;
     uint32_t interface_index;
 };
 

@@ -28,7 +28,7 @@ static int bound_socket(int type, const struct sockaddr *address, socklen_t byte
 
 static int udp_port_reserve(struct shared_nic *shared, struct nic_address self, struct fault *fault)
 {
-    const struct sockaddr_in udp = {AF_INET, htons(self.port), {htonl(self.ipv4)}};
+    const struct sockaddr_in udp = {AF_INET, htons(self.port), {htonl(ip_to_v4(self.ip))}};
     char text[NIC_ADDRESS_BYTES];
     int fd = bound_socket(SOCK_DGRAM, (const struct sockaddr *)&udp, sizeof udp);
     if (fd < 0) {
@@ -86,7 +86,7 @@ int shared_nic_open(struct shared_nic *shared,
     if (address == NULL) {
         return 0;
     }
-    shared->routes.from_ipv4 = address->ipv4;
+    shared->routes.from = address->ip;
     shared->routes.interface_index = interface->index;
     int result = routes_open(&shared->routes);
     if (result != 0) {
@@ -180,8 +180,9 @@ void shared_nic_answer(const struct shared_nic *shared, const struct headers_end
             break;
         }
         if (arp_read(packet, (uint32_t)received, &arp) && arp.is_request &&
-            arp.target_ipv4 == self->address.ipv4 && arp.sender_ipv4 != self->address.ipv4) {
-            arp_build_reply(packet, &self->mac, self->address.ipv4, &arp);
+            arp.target_ipv4 == ip_to_v4(self->address.ip) &&
+            arp.sender_ipv4 != ip_to_v4(self->address.ip)) {
+            arp_build_reply(packet, &self->mac, ip_to_v4(self->address.ip), &arp);
             (void)!writev(shared->arp_fd, reply, sizeof reply / sizeof reply[0]); /* ARP repeats. */
         }
     }

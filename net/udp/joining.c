@@ -8,10 +8,16 @@ static_assert(TRUSTED_HALVINGS <= UINT16_MAX, "the halvings have 16 bits");
 static_assert((uint64_t)JOINING_PAUSE_FRAMES << JOINING_DOUBLINGS_MAX <= UINT32_MAX,
               "the longest pause has 32 bits");
 
+static uint32_t key_of(struct nic_address address)
+{
+    return nic_address_hash(address, NIC_HASH_FACTOR);
+}
+
 static struct joining_destination *find(struct joining *joining, struct nic_address address)
 {
+    const uint32_t key = key_of(address);
     for (uint32_t i = 0; i < joining->count; i++) {
-        if (nic_address_equal(joining->destinations[i].address, address)) {
+        if (joining->destinations[i].key == key) {
             return &joining->destinations[i];
         }
     }
@@ -36,7 +42,7 @@ static struct joining_destination *add(struct joining *joining, struct nic_addre
             place = age(joining, other) > age(joining, place) ? other : place;
         }
     }
-    *place = (struct joining_destination){.address = address};
+    *place = (struct joining_destination){.key = key_of(address)};
     return place;
 }
 

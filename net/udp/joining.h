@@ -13,7 +13,7 @@
 #include "net/nic.h"
 
 struct joining_destination {
-    struct nic_address address;
+    uint32_t key;           /* A hash of its address. Two with the same one only pause together. */
     uint32_t used_at;       /* In calls of joining_allows(); may wrap. */
     uint32_t paused_frames; /* Still to be sent singly. */
     /* Recent frames: both are halved when `joined` exceeds JOINING_RECENT_FRAMES. */

@@ -32,7 +32,6 @@ static void socket_close(struct nic *nic)
     ASSERT(udp->open);
     ASSERT(udp->rx.held_count == 0);
     udp->open = false;
-    ipv6_release(nic->self.ipv4);
     nic_socket_sender_close(udp);
     if (udp->facts.clients_fd >= 0) {
         (void)close(udp->facts.clients_fd);
@@ -54,7 +53,7 @@ static void bind_fault(struct fault *fault, struct nic_address address, int erro
 {
     char text[NIC_ADDRESS_BYTES];
     nic_address_text(address, text);
-    int version = ipv6_is_alias(address.ipv4) ? 6 : 4;
+    int version = ip_is_v6(address.ip) ? 6 : 4;
     if (error == EADDRINUSE) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot receive on UDP %s: another process has this port. See which with "
@@ -115,11 +114,11 @@ static int socket_filter(int fd, const struct nic_accept *accept, struct fault *
 
 static int socket_set_up(int fd, const struct nic_socket_config *config, struct fault *fault)
 {
-    int family = kernel_family(config->bind.ipv4);
+    int family = kernel_family(config->bind.ip);
     int on = 1;
     if (!nic_socket_forbid_fragments(fd, family) ||
         setsockopt(fd, SOL_SOCKET, SO_RXQ_OVFL, &on, sizeof(on)) != 0 ||
-        (config->source_ipv4 != 0 &&
+        (ip_is_set(config->source) &&
          setsockopt(fd, family == AF_INET ? IPPROTO_IP : IPPROTO_IPV6,
                     family == AF_INET ? IP_PKTINFO : IPV6_RECVPKTINFO, &on, sizeof(on)) != 0)) {
         int error = errno;
@@ -135,7 +134,7 @@ static int socket_set_up(int fd, const struct nic_socket_config *config, struct 
 
 static int socket_bind(int fd, const struct nic_socket_config *config, struct fault *fault)
 {
-    if (config->bind.ipv4 == INADDR_BROADCAST) { /* bind() would accept it. */
+    if (ip_is_group(config->bind.ip)) { /* bind() would accept it. */
         bind_fault(fault, config->bind, EADDRNOTAVAIL);
         return -EADDRNOTAVAIL;
     }
@@ -151,26 +150,13 @@ static int socket_bind(int fd, const struct nic_socket_config *config, struct fa
     return 0;
 }
 
-static struct nic_address bound_address(int fd)
-{
-    union kernel_address bound = {.v6 = {0}};
-    socklen_t bound_bytes = sizeof(bound);
-    int named = getsockname(fd, &bound.any, &bound_bytes);
-    ASSERT(named == 0);
-    struct nic_address address = kernel_address_get(&bound);
-    if (bound.any.sa_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&bound.v6.sin6_addr)) {
-        address.ipv4 = IPV6_ANY;
-    }
-    return address;
-}
-
 /* Open the clients' socket. It joins before any that only sends, so it stays the group's second. */
 static int
 clients_open(int first_fd, const struct nic_socket_config *config, int *out, struct fault *fault)
 {
     ASSERT(config->clients->node_offset < config->accept.bytes_min);
     ASSERT(config->clients->kind_offset < config->accept.bytes_min);
-    int fd = nic_socket_join(first_fd, bound_address(first_fd), config->run_buffers > 0);
+    int fd = nic_socket_join(first_fd, kernel_bound_address(first_fd), config->run_buffers > 0);
     if (fd < 0) {
         int error = errno;
         fault_set(
@@ -201,10 +187,10 @@ static struct nic_socket_config config_with_defaults(const struct nic_socket_con
         config.tx_buffer_bytes = NIC_SOCKET_BYTES;
     }
     ASSERT(config.peers != NULL || config.peer_count == 0);
-    for (uint32_t i = 0; i < config.peer_count && config.bind.ipv4 == INADDR_ANY; i++) {
-        config.bind.ipv4 = ipv6_is_alias(config.peers[i].ipv4) ? IPV6_ANY : INADDR_ANY;
+    for (uint32_t i = 0; i < config.peer_count && !ip_is_set(config.bind.ip); i++) {
+        config.bind.ip = ip_any_like(config.peers[i].ip);
     }
-    ASSERT(config.source_ipv4 == 0 || nic_is_any(config.bind.ipv4));
+    ASSERT(!ip_is_set(config.source) || ip_is_any(config.bind.ip));
     ASSERT(config.frame_bytes_max <= FRAME_BYTES_MAX);
     ASSERT(config.frame_bytes_min >= FRAME_BYTES_MIN);
     ASSERT(config.frame_bytes_min <= config.frame_bytes_max);
@@ -218,7 +204,7 @@ static int frame_limit(const struct nic_socket_config *config,
                        uint32_t *out,
                        struct fault *fault)
 {
-    uint32_t head_bytes = packet_head_bytes(config->bind.ipv4);
+    uint32_t head_bytes = packet_head_bytes(config->bind.ip);
     if (mtu < head_bytes + config->frame_bytes_min) {
         char text[NIC_ADDRESS_BYTES];
         nic_address_text(config->bind, text);
@@ -235,7 +221,7 @@ static int frame_limit(const struct nic_socket_config *config,
 }
 
 /* Returns the descriptor, or -errno with `fault` set. */
-static int socket_create(uint32_t own, struct fault *fault)
+static int socket_create(struct ip_address own, struct fault *fault)
 {
     int fd = kernel_socket(kernel_family(own), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
@@ -243,7 +229,7 @@ static int socket_create(uint32_t own, struct fault *fault)
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot open a UDP socket: %s. See the limit of open files with `ulimit -n`, and "
                   "whether the kernel or a sandbox forbids %s sockets",
-                  strerror(error), nic_family_name(own));
+                  strerror(error), ip_family_name(own));
         return -error;
     }
     return fd;
@@ -255,7 +241,7 @@ int nic_socket_open(struct nic **out,
                     struct fault *fault)
 {
     struct nic_socket_config config = config_with_defaults(given);
-    int fd = socket_create(config.bind.ipv4, fault);
+    int fd = socket_create(config.bind.ip, fault);
     if (fd < 0) {
         return fd;
     }
@@ -277,7 +263,7 @@ int nic_socket_open(struct nic **out,
     }
     struct nic_socket *udp = mem_alloc(mem, "socket nic", 1, sizeof(*udp), CACHE_LINE);
     udp->nic.ops = &socket_ops;
-    udp->nic.self = bound_address(fd);
+    udp->nic.self = kernel_bound_address(fd);
     udp->nic.frame_bytes_max = frame_bytes_max;
     udp->facts.mtu_bytes = mtu;
     udp->facts.clients_fd = clients_fd;
@@ -287,16 +273,15 @@ int nic_socket_open(struct nic **out,
         nic_socket_buffer_set(fd, SO_SNDBUFFORCE, SO_SNDBUF, config.tx_buffer_bytes);
     udp->nic.rx_buffer_bytes = udp->facts.rx_buffer_bytes;
     udp->fd = fd;
-    udp->family = kernel_family(config.bind.ipv4);
-    ipv6_hold(udp->nic.self.ipv4);
+    udp->family = kernel_family(config.bind.ip);
     udp->sender = (struct socket_sender){.fd = fd, .is_replaceable = is_replaceable};
     udp->open = true;
     if (config.clients != NULL) {
         udp->clients.mark = *config.clients;
     }
-    if (config.source_ipv4 != 0) {
+    if (ip_is_set(config.source)) {
         udp->sources = mem_alloc(mem, "socket sources", 1, sizeof(*udp->sources), CACHE_LINE);
-        udp->sources->table.default_ipv4 = config.source_ipv4;
+        udp->sources->table.usual = config.source;
     }
     nic_socket_rx_init(udp, mem, &config);
     nic_socket_tx_init(udp);
@@ -309,11 +294,11 @@ int nic_socket_renew(struct nic *nic, struct fault *fault)
     ASSERT(nic->ops == &socket_ops);
     struct nic_socket *udp = to_nic_socket(nic);
     ASSERT(udp->facts.clients_fd < 0);
-    int fd = socket_create(nic->self.ipv4, fault);
+    int fd = socket_create(nic->self.ip, fault);
     if (fd < 0) {
         return fd;
     }
-    const struct nic_socket_config config = {.bind.ipv4 = nic->self.ipv4, .accept = udp->rx.accept};
+    const struct nic_socket_config config = {.bind.ip = nic->self.ip, .accept = udp->rx.accept};
     bool is_replaceable = nic_socket_sender_prepare(fd);
     int result = socket_bind(fd, &config, fault);
     if (result == 0 && dup3(fd, udp->fd, O_CLOEXEC) < 0) {
@@ -328,7 +313,7 @@ int nic_socket_renew(struct nic *nic, struct fault *fault)
         nic_socket_sender_close(udp);
         udp->sender = (struct socket_sender){.fd = udp->fd, .is_replaceable = is_replaceable};
         udp->rx.kernel_drops[0] = 0;
-        nic->self = bound_address(fd);
+        nic->self = kernel_bound_address(fd);
     }
     (void)close(fd);
     return result;

@@ -19,7 +19,7 @@
  * that the kernel dropped because the buffer was full; the kernel reports them with the next frame.
  * With `accept` it reports one sum of these and the unwanted ones, which counts as rx_kernel_drops.
  * The kernel may count a dropped run as one datagram. rx_unwanted includes the frames of a sender
- * that gets no alias, such as one with a link-local address.
+ * that cannot get a reply, such as one with a link-local address.
  * tx_no_buffer counts frames for which the kernel had no buffer, and tx_unknown frames without a
  * route or that were refused. tx_dropped counts all frames that were not sent, also those that
  * exceed the MTU of their interface.
@@ -34,12 +34,12 @@
 struct filter_clients;
 
 struct nic_socket_config {
-    /* IPV6_ANY: all addresses of this machine. Address 0: the same, but only those of IPv4 if no
+    /* IP_V6_ANY: all addresses of this machine. IP_NONE: the same, but only those of IPv4 if no
      * peer has IPv6. Port 0: the kernel chooses. */
     struct nic_address bind;
     /* For a server on all addresses. Each frame then leaves from the address to which its receiver
-     * last sent, or else from this one, if the machine has it. 0: the kernel chooses. */
-    uint32_t source_ipv4;
+     * last sent, or else from this one, if the machine has it. IP_NONE: the kernel chooses. */
+    struct ip_address source;
     /* The smallest MTU of the routes to these peers limits the frame size. Without a usable route,
      * the MTU of the interfaces with the bound address does. */
     const struct nic_address *peers;
@@ -88,7 +88,7 @@ bool nic_socket_has_ipv6(void);
 
 uint64_t nic_socket_memory_bytes(uint32_t run_buffers);
 
-/* What a socket with `source_ipv4` allocates besides. */
+/* What a socket with `source` allocates besides. */
 uint64_t nic_socket_sources_bytes(void);
 
 /* The facts of a port that nic_socket_open() opened. */

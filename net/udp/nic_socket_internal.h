@@ -80,7 +80,7 @@ struct nic_socket {
     int fd;
     int family;
     bool open;
-    struct socket_sources *sources; /* NULL without `source_ipv4`. */
+    struct socket_sources *sources; /* NULL without `source`. */
     struct socket_sender sender;
     struct socket_clients clients;
     struct socket_rx rx;
@@ -92,9 +92,9 @@ static inline struct nic_socket *to_nic_socket(struct nic *nic)
     return (struct nic_socket *)(void *)nic;
 }
 
-static inline uint32_t packet_head_bytes(uint32_t host)
+static inline uint32_t packet_head_bytes(struct ip_address host)
 {
-    return ipv6_is_alias(host) ? IPV6_HEAD_BYTES : PACKET_HEAD_BYTES;
+    return ip_is_v6(host) ? IPV6_HEAD_BYTES : PACKET_HEAD_BYTES;
 }
 
 /* nic_socket_mtu.c: see `peers` of the configuration. */

@@ -89,7 +89,7 @@ static void drops_count(struct nic_socket *udp, bool is_diverted, uint32_t drops
 }
 
 /* Read the sender and the control messages of a filled slot, and set its frame_bytes. False: the
- * sender has no alias. */
+ * sender cannot get a reply. The kernel would send one for `::` to its own loopback. */
 static bool slot_inspect(struct nic_socket *udp, uint32_t number)
 {
     struct msghdr *message = &udp->rx.messages[number].msg_hdr;
@@ -108,14 +108,17 @@ static bool slot_inspect(struct nic_socket *udp, uint32_t number)
         } else if (control->cmsg_level == IPPROTO_IP && control->cmsg_type == IP_PKTINFO) {
             struct in_pktinfo arrival;
             memcpy(&arrival, CMSG_DATA(control), sizeof(arrival));
-            sources_set(&udp->sources->table, udp->rx.from, ntohl(arrival.ipi_spec_dst.s_addr));
+            sources_set(&udp->sources->table, udp->rx.from,
+                        ip_from_v4(ntohl(arrival.ipi_spec_dst.s_addr)));
         } else if (control->cmsg_level == IPPROTO_IPV6 && control->cmsg_type == IPV6_PKTINFO) {
             struct in6_pktinfo arrival;
             memcpy(&arrival, CMSG_DATA(control), sizeof(arrival));
-            sources_set(&udp->sources->table, udp->rx.from, kernel_ipv6_host(&arrival.ipi6_addr));
+            const struct ip_address own = kernel_ipv6_get(&arrival.ipi6_addr);
+            sources_set(&udp->sources->table, udp->rx.from, ip_is_host(own) ? own : IP_NONE);
         }
     }
-    return udp->rx.from.ipv4 != 0;
+    return LIKELY(udp->family == AF_INET) ? slot->name.v4.sin_addr.s_addr != INADDR_ANY
+                                          : ip_is_host(udp->rx.from.ip);
 }
 
 void nic_socket_rx_fill(struct nic_socket *udp, int fd, uint32_t wanted)

@@ -101,11 +101,11 @@ message_write(struct nic_socket *udp, uint32_t number, const struct nic_send *se
     message->msg_iovlen = 2;
     message->msg_controllen = 0;
     const struct nic_address to = sends[first].to;
-    if (LIKELY(udp->family == AF_INET && !ipv6_is_alias(to.ipv4))) {
+    if (LIKELY(udp->family == AF_INET && !ip_is_v6(to.ip))) {
         name->v4.sin_port = htons(to.port);
-        name->v4.sin_addr.s_addr = htonl(to.ipv4);
+        name->v4.sin_addr.s_addr = htonl(ip_to_v4(to.ip));
     } else {
-        (void)kernel_address_set(name, udp->family, to);
+        kernel_address_set(name, udp->family, to);
     }
 }
 
@@ -128,9 +128,10 @@ static uint32_t message_frames(const struct mmsghdr *message)
     return (uint32_t)message->msg_hdr.msg_iovlen / 2;
 }
 
-/* Set or replace the source address of a message. The kernel chooses one for 0, and for an address
- * of another family than the destination's. */
-static void message_set_source(struct nic_socket *udp, struct mmsghdr *message, uint32_t host)
+/* Set or replace the source address of a message. The kernel chooses one for IP_NONE, and for an
+ * address of another family than the destination's. */
+static void
+message_set_source(struct nic_socket *udp, struct mmsghdr *message, struct ip_address host)
 {
     size_t number = (size_t)(message - udp->tx.messages);
     const union kernel_address *name = &udp->tx.names[number];
@@ -140,10 +141,7 @@ static void message_set_source(struct nic_socket *udp, struct mmsghdr *message, 
     message->msg_hdr.msg_control = controls;
     struct cmsghdr *control = (void *)(controls + offset);
     if (UNLIKELY(udp->family == AF_INET6 && !IN6_IS_ADDR_V4MAPPED(&name->v6.sin6_addr))) {
-        struct ipv6 own = {{0}};
-        struct in6_pktinfo source = {0};
-        (void)ipv6_find(host, &own);
-        memcpy(&source.ipi6_addr, &own, sizeof(own));
+        const struct in6_pktinfo source = {kernel_ipv6_of(ip_is_v6(host) ? host : IP_V6_ANY)};
         message->msg_hdr.msg_controllen = offset + CMSG_SPACE(sizeof(source));
         *control = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof(source)),
                                     .cmsg_level = IPPROTO_IPV6,
@@ -151,7 +149,7 @@ static void message_set_source(struct nic_socket *udp, struct mmsghdr *message, 
         memcpy(CMSG_DATA(control), &source, sizeof(source));
         return;
     }
-    const struct in_pktinfo source = {.ipi_spec_dst.s_addr = ipv6_is_alias(host) ? 0 : htonl(host)};
+    const struct in_pktinfo source = {.ipi_spec_dst.s_addr = htonl(ip_to_v4(host))};
     message->msg_hdr.msg_controllen = offset + CMSG_SPACE(sizeof(source));
     *control = (struct cmsghdr){
         .cmsg_len = CMSG_LEN(sizeof(source)), .cmsg_level = IPPROTO_IP, .cmsg_type = IP_PKTINFO};
@@ -230,11 +228,10 @@ static int send_with_sources(struct nic_socket *udp, struct mmsghdr *messages, u
     if (LIKELY(accepted >= 0) || (errno != ENETUNREACH && errno != EINVAL)) {
         return accepted;
     }
-    message_set_source(udp, messages, INADDR_ANY);
+    message_set_source(udp, messages, IP_NONE);
     accepted = sendmmsg(udp->sender.fd, messages, 1, SEND_FLAGS);
     if (accepted == 1) {
-        sources_set(&udp->sources->table, kernel_address_get(messages->msg_hdr.msg_name),
-                    INADDR_ANY);
+        sources_set(&udp->sources->table, kernel_address_get(messages->msg_hdr.msg_name), IP_NONE);
     }
     return accepted;
 }

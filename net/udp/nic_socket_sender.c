@@ -68,7 +68,7 @@ bool nic_socket_forbid_fragments(int fd, int family)
 
 int nic_socket_join(int first_fd, struct nic_address self, bool takes_runs)
 {
-    int fd = kernel_socket(kernel_family(self.ipv4), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int fd = kernel_socket(kernel_family(self.ip), SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
         return -1;
     }
@@ -76,7 +76,7 @@ int nic_socket_join(int first_fd, struct nic_address self, bool takes_runs)
         (void)option_set(fd, SOL_UDP, UDP_GRO, 1);
     }
     bool is_bound = namespace_of(fd) == namespace_of(first_fd) && /* The thread may have moved. */
-                    nic_socket_forbid_fragments(fd, kernel_family(self.ipv4)) &&
+                    nic_socket_forbid_fragments(fd, kernel_family(self.ip)) &&
                     option_set(fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
                     option_set(first_fd, SOL_SOCKET, SO_REUSEPORT, 1) && kernel_bind(fd, self) == 0;
     if (!is_bound) {

@@ -1,11 +1,9 @@
 /* sources.c: see sources.h. Each set is in the order of use, with the latest sender first. */
 #include "net/udp/sources.h"
 
-#define HASH_FACTOR 0x9e3779b97f4a7c15ull /* 2^64 divided by the golden ratio. */
-
 static uint32_t set_number(struct nic_address remote)
 {
-    uint64_t hash = ((uint64_t)remote.ipv4 << 16 | remote.port) * HASH_FACTOR >> 32;
+    uint64_t hash = nic_address_hash(remote, NIC_HASH_FACTOR);
     return (uint32_t)(hash * SOURCES_SETS >> 32);
 }
 
@@ -19,16 +17,16 @@ static uint32_t find_way(const struct source *set, struct nic_address remote)
     return way;
 }
 
-void sources_set(struct sources *sources, struct nic_address remote, uint32_t local_ipv4)
+void sources_set(struct sources *sources, struct nic_address remote, struct ip_address local)
 {
     struct source *set = sources->sets[set_number(remote)];
     memmove(set + 1, set, find_way(set, remote) * sizeof *set);
-    set[0] = (struct source){remote, local_ipv4};
+    set[0] = (struct source){remote, local};
 }
 
-uint32_t sources_get(const struct sources *sources, struct nic_address remote)
+struct ip_address sources_get(const struct sources *sources, struct nic_address remote)
 {
     const struct source *set = sources->sets[set_number(remote)];
     const struct source *found = &set[find_way(set, remote)];
-    return nic_address_equal(found->remote, remote) ? found->local_ipv4 : sources->default_ipv4;
+    return nic_address_equal(found->remote, remote) ? found->local : sources->usual;
 }

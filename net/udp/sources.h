@@ -15,18 +15,18 @@
 
 struct source {
     struct nic_address remote;
-    uint32_t local_ipv4;
+    struct ip_address local;
 };
 
 /* The sets are all zero at first. A full set forgets the sender that was silent for longest. */
 struct sources {
-    uint32_t default_ipv4; /* For a destination that is not in the table. */
+    struct ip_address usual; /* For a destination that is not in the table. */
     struct source sets[SOURCES_SETS][SOURCES_WAYS];
 };
 
-/* From now on, frames to `remote` leave from `local_ipv4`. 0: the kernel chooses. */
-void sources_set(struct sources *sources, struct nic_address remote, uint32_t local_ipv4);
+/* From now on, frames to `remote` leave from `local`. IP_NONE: the kernel chooses. */
+void sources_set(struct sources *sources, struct nic_address remote, struct ip_address local);
 
-uint32_t sources_get(const struct sources *sources, struct nic_address remote);
+struct ip_address sources_get(const struct sources *sources, struct nic_address remote);
 
 #endif

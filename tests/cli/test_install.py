@@ -311,7 +311,7 @@ class Library(CommandCase):
                               os.path.join(self.FOLDER, DPDK_SONAME))
         self.assertEqual(shown.split(), ["thole_dpdk_library"])
 
-    def test_it_makes_no_threads_handles_no_signals_and_shares_only_ipv6_addresses(self):
+    def test_it_makes_no_threads_handles_no_signals_and_has_no_state_of_its_own(self):
         """A wait that polls blocks signals. test_client_wait.c checks that it restores the mask."""
         wanted = set(self.run_tool("nm", "-u", "--format=posix", self.STATIC).split())
         self.assertIn("recvmmsg", wanted)
@@ -321,8 +321,7 @@ class Library(CommandCase):
                                    re.M))
         self.assertEqual(sections[".data"], "0")
         symbols = self.run_tool("nm", "--format=posix", self.STATIC)
-        self.assertEqual(sorted(re.findall(r"^(\w+)\S* [bB] ", symbols, re.M)),
-                         ["table", "table_lock", "table_once"])  # Those of engine/base/ipv6.c.
+        self.assertEqual(re.findall(r"^(\w+)\S* [bB] ", symbols, re.M), [])
 
 
 @harness.part("tools")

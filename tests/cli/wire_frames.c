@@ -361,8 +361,8 @@ static void packet_write(FILE *out, const uint8_t *frame, uint32_t frame_bytes, 
 {
     static uint32_t number;
     uint8_t headers[HEADERS_BYTES];
-    const struct headers_end from = {mac_from_ipv4(0x0a000001), {0x0a000001, 7001}};
-    const struct headers_end to = {mac_from_ipv4(0x0a000002), {0x0a000002, 40000}};
+    const struct headers_end from = {mac_from_ipv4(0x0a000001), {IP_V4(0x0a000001), 7001}};
+    const struct headers_end to = {mac_from_ipv4(0x0a000002), {IP_V4(0x0a000002), 40000}};
     headers_build(headers, &from, &to, frame_bytes);
     const struct pcap_packet packet = {
         .seconds = number++,

@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-static void put_host(const char *name, uint32_t host)
+static void put_host(const char *name, struct ip_address host)
 {
-    char text[IPV6_TEXT_BYTES];
-    put_text(name, text, (uint32_t)strlen(nic_host_text(host, text)));
+    char text[IP_TEXT_BYTES];
+    put_text(name, text, (uint32_t)strlen(ip_text(host, text)));
 }
 
 static void put_address(const struct wire_frame *frame)
@@ -40,14 +40,14 @@ static void put_members_reply(const struct wire_frame *frame)
     for (uint32_t i = 0; i < reply->count; i++) {
         const struct wire_member member = wire_member_at(frame, i);
         put("member.store", member.store);
-        put_host("member.ipv4", ipv6_is_alias(member.ipv4) ? 0 : member.ipv4);
-        put("member.port", member.port);
+        put_host("member.ipv4", ip_from_v4(ip_to_v4(member.address.ip)));
+        put("member.port", member.address.port);
         put("member.id", member.id);
         put("member.is_working", member.is_working);
         put("member.missing_entries", member.missing_entries);
         put("member.missing_bytes", member.missing_bytes);
         if (reply->has_ipv6) {
-            put_host("member.ipv6", ipv6_is_alias(member.ipv4) ? member.ipv4 : IPV6_ANY);
+            put_host("member.ipv6", ip_is_v6(member.address.ip) ? member.address.ip : IP_V6_ANY);
         }
     }
     put_address(frame);
@@ -58,13 +58,13 @@ static void put_change(const struct wire_frame *frame)
     const struct wire_change *change = &frame->change;
     put("change.base_index", change->base_index);
     put("change.store", change->what.store);
-    put_host("change.ipv4", change->address.ipv4);
+    put_host("change.ipv4", ip_from_v4(ip_to_v4(change->address.ip)));
     put("change.port", change->address.port);
     put("change.kind", change->what.kind);
     put("change.node", change->what.node);
     put("change.old", change->what.old);
-    if (ipv6_is_alias(wire_change_address(frame).ipv4)) {
-        put_host("change.ipv6", wire_change_address(frame).ipv4);
+    if (ip_is_v6(change->address.ip)) {
+        put_host("change.ipv6", change->address.ip);
     }
     put_address(frame);
 }

@@ -27,7 +27,7 @@ static void kernel_send(uint32_t queue, uint32_t number)
     const uint32_t frame[] = {queue, number};
     const struct sockaddr_in to = {.sin_family = AF_INET,
                                    .sin_port = htons((uint16_t)(RIG_PORT + queue)),
-                                   .sin_addr.s_addr = htonl(rig_address(0).ipv4)};
+                                   .sin_addr.s_addr = htonl(ip_to_v4(rig_address(0).ip))};
     ssize_t bytes = sendto(sockets[number % SOCKETS], frame, sizeof frame, 0,
                            (const struct sockaddr *)&to, sizeof to);
     assert_int_equal(bytes, sizeof frame);
@@ -134,8 +134,9 @@ void queues_case_every_queue_learns_from_arp_and_one_replies(void **state)
     assert_int_equal(getsockname(sockets[0], (struct sockaddr *)&peer, &peer_bytes), 0);
     for (uint32_t queue = 1; queue < QUEUES; queue++) {
         static const uint8_t head = 1;
-        const struct nic_send send = {
-            .to = {SEGMENT_KERNEL_IPV4, ntohs(peer.sin_port)}, .head = &head, .head_bytes = 1};
+        const struct nic_send send = {.to = {IP_V4(SEGMENT_KERNEL_IPV4), ntohs(peer.sin_port)},
+                                      .head = &head,
+                                      .head_bytes = 1};
         assert_int_equal(nic_tx_burst(nics[queue], &send, 1), 1);
         struct sockaddr_in from = {0};
         socklen_t from_bytes = sizeof from;

@@ -46,7 +46,7 @@ void rig_sleep_1ms(void)
 
 struct nic_address rig_address(uint32_t port)
 {
-    return (struct nic_address){.ipv4 = 0x0a090001u + port, .port = RIG_PORT};
+    return (struct nic_address){.ip = IP_V4(0x0a090001u + port), .port = RIG_PORT};
 }
 
 int rig_port_try_open(struct nic **nic,
@@ -66,7 +66,7 @@ int rig_port_try_open(struct nic **nic,
     assert_true(nic_spec_parse(text, &spec));
     struct nic_port_config config = *more;
     config.spec = &spec;
-    config.self = config.self.ipv4 == 0 ? rig_address(port) : config.self;
+    config.self = !ip_is_set(config.self.ip) ? rig_address(port) : config.self;
     config.eal_argc = 2;
     config.eal_argv = eal_argv;
     return nic_dpdk_port_open(nic, &config, fault);

@@ -179,7 +179,7 @@ void segment_case_kernel_socket_and_port_exchange_frames(void **state)
                                .sin_addr.s_addr = htonl(SEGMENT_KERNEL_IPV4)};
     struct sockaddr_in to = {.sin_family = AF_INET,
                              .sin_port = htons(RIG_PORT),
-                             .sin_addr.s_addr = htonl(rig_address(0).ipv4)};
+                             .sin_addr.s_addr = htonl(ip_to_v4(rig_address(0).ip))};
     assert_int_equal(bind(fd, (struct sockaddr *)&self, sizeof(self)), 0);
     uint8_t bytes[1472];
     uint8_t back[1472];
@@ -192,7 +192,7 @@ void segment_case_kernel_socket_and_port_exchange_frames(void **state)
         nic_case_receive(nic, &frame);
         assert_int_equal(frame.bytes, count);
         assert_memory_equal(frame.data, bytes, count);
-        assert_int_equal(frame.from.ipv4, SEGMENT_KERNEL_IPV4);
+        assert_int_equal(ip_to_v4(frame.from.ip), SEGMENT_KERNEL_IPV4);
         struct nic_send send = {.to = frame.from, .head = frame.data, .head_bytes = frame.bytes};
         assert_int_equal(nic_tx_burst(nic, &send, 1), 1);
         nic_rx_release(nic, &frame, 1);
@@ -213,7 +213,7 @@ foreign_packet_build(struct prng *prng, const struct nic *to, const uint8_t *mac
     for (uint32_t i = 0; i < bytes; i++) {
         out[i] = (uint8_t)prng_next(prng);
     }
-    struct headers_end from = {.mac = {{0x02, 9, 9, 9, 9, 9}}, .address = {0x0a0900fe, 1}};
+    struct headers_end from = {.mac = {{0x02, 9, 9, 9, 9, 9}}, .address = {IP_V4(0x0a0900fe), 1}};
     struct headers_end self = {.address = to->self};
     memcpy(self.mac.bytes, mac, MAC_BYTES);
     switch (prng_below(prng, 4)) {
@@ -228,7 +228,7 @@ foreign_packet_build(struct prng *prng, const struct nic *to, const uint8_t *mac
         out[14 + prng_below(prng, IPV4_BYTES)] ^= (uint8_t)(1u << prng_below(prng, 8));
         break;
     default: /* An ARP request with an error, or from an unknown sender. */
-        arp_build_request(out, &from.mac, from.address.ipv4, to->self.ipv4);
+        arp_build_request(out, &from.mac, ip_to_v4(from.address.ip), ip_to_v4(to->self.ip));
         out[12 + prng_below(prng, 8)] ^= (uint8_t)(1u << prng_below(prng, 8));
         bytes = ETHERNET_PACKET_MIN;
         break;
@@ -334,7 +334,7 @@ static void expect_refusal(uint32_t port, const struct nic_port_config *config, 
 void segment_case_interface_in_use_is_refused_with_a_remedy(void **state)
 {
     (void)state;
-    struct nic_port_config kernel_address = {.self = {SEGMENT_KERNEL_IPV4, RIG_PORT}};
+    struct nic_port_config kernel_address = {.self = {IP_V4(SEGMENT_KERNEL_IPV4), RIG_PORT}};
     expect_refusal(9, &rig_plain, "thole net ls");
     expect_refusal(0, &kernel_address, "ip address del 10.9.0.100 dev br0");
     assert_true(segment_ip("link set p0 down"));
@@ -348,7 +348,7 @@ void segment_case_interface_in_use_is_refused_with_a_remedy(void **state)
     assert_true(segment_ip("route del default dev p0"));
     if (rig_is_xdp()) {
         assert_true(segment_ip("address add 10.9.1.1/24 dev p0"));
-        const struct nic_port_config client = {.self = {0x0a090101, RIG_PORT},
+        const struct nic_port_config client = {.self = {IP_V4(0x0a090101), RIG_PORT},
                                                .is_for_clients = true};
         expect_refusal(0, &client, "ip address del 10.9.1.1 dev p0");
         assert_true(segment_ip("address flush dev p0"));

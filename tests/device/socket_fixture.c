@@ -33,7 +33,7 @@ void ports_close(const struct nic_cases *cases)
     }
 }
 
-const struct nic_socket_config plain = {.bind = {.ipv4 = LOOPBACK}};
+const struct nic_socket_config plain = {.bind = {.ip = IP_V4(LOOPBACK)}};
 
 int socket_open(struct nic_address *self)
 {
@@ -43,7 +43,7 @@ int socket_open(struct nic_address *self)
     socklen_t bytes = sizeof(address);
     assert_int_equal(bind(fd, (const struct sockaddr *)&address, sizeof(address)), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &bytes), 0);
-    *self = (struct nic_address){LOOPBACK, ntohs(address.sin_port)};
+    *self = (struct nic_address){IP_V4(LOOPBACK), ntohs(address.sin_port)};
     return fd;
 }
 

@@ -40,7 +40,7 @@ static void flood_open(struct flood *flood, const char *options)
     (void)snprintf(text, sizeof text, PATH "%s", options);
     assert_true(capture_file_parse(text, &file));
     assert_int_equal(capture_file_open(&file, &fault), 0);
-    *flood = (struct flood){.nic = {.self = {0x7f000001, 7001}, .frame_bytes_max = 8192}};
+    *flood = (struct flood){.nic = {.self = {IP_V4(0x7f000001), 7001}, .frame_bytes_max = 8192}};
     if (nic_dpdk_capture_open(&flood->capture, &flood->nic, &file, &fault) != 0) {
         fail_msg("%s", fault.text);
     }
@@ -54,7 +54,7 @@ static void flood_burst(struct flood *flood)
     static const uint8_t body[BODY_BYTES] = {2};
     struct nic_send sends[TX_BURST_MAX];
     for (uint32_t i = 0; i < TX_BURST_MAX; i++) {
-        sends[i] = (struct nic_send){.to = {0x7f000001, 7002},
+        sends[i] = (struct nic_send){.to = {IP_V4(0x7f000001), 7002},
                                      .head = head,
                                      .body = body,
                                      .head_bytes = sizeof head,

@@ -53,7 +53,7 @@ static void limits_set(const struct child *child)
         (setgroups(0, NULL) != 0 || setgid(UID_NOBODY) != 0 || setuid(UID_NOBODY) != 0)) {
         _exit(CHILD_FAILED);
     }
-    static const struct nic_address addresses[2] = {{1, 1}, {2, 2}};
+    static const struct nic_address addresses[2] = {{IP_V4(1), 1}, {IP_V4(2), 2}};
     struct nic_ring_config config = {
         .addresses = addresses,
         .count = 2,

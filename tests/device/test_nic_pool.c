@@ -9,7 +9,7 @@
 static void lone_frames_without_a_cache_use_one_buffer(void **state)
 {
     (void)state;
-    static const struct nic_address addresses[2] = {{1, 1}, {2, 2}};
+    static const struct nic_address addresses[2] = {{IP_V4(1), 1}, {IP_V4(2), 2}};
     const struct nic_ring_config config = {
         .addresses = addresses, .count = 2, .frame_bytes_max = FRAME_BYTES_USUAL};
     struct nic *nics[2];

@@ -256,7 +256,7 @@ static void mute_queue_fails_although_another_one_sends(void **state)
     rte_eth_fp_ops[0].tx_pkt_burst = first_queue_mute_tx;
     static const uint8_t head = 1;
     const struct nic_send send = {
-        .to = {SEGMENT_KERNEL_IPV4, RIG_PORT}, .head = &head, .head_bytes = 1};
+        .to = {IP_V4(SEGMENT_KERNEL_IPV4), RIG_PORT}, .head = &head, .head_bytes = 1};
     for (uint32_t rounds = 0; nic_dpdk_port_failure(cases.nics[1]) == NIC_PORT_WORKS; rounds++) {
         assert_in_range(rounds, 0, RIG_POLL_TRIES);
         assert_int_equal(nic_tx_burst(cases.nics[0], &send, 1), 0);

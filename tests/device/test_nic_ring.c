@@ -23,10 +23,10 @@
 #define SEED          1u
 
 static const struct nic_address addresses[ENDPOINTS] = {
-    {.ipv4 = 0x7f000001, .port = 7001},
-    {.ipv4 = 0x7f000001, .port = 7002}, /* The address of the first one, with another port. */
-    {.ipv4 = 0x0a000003, .port = 7003},
-    {.ipv4 = 0x0a000004, .port = 7004},
+    {.ip = IP_V4(0x7f000001), .port = 7001},
+    {.ip = IP_V4(0x7f000001), .port = 7002}, /* The address of the first one, with another port. */
+    {.ip = IP_V4(0x0a000003), .port = 7003},
+    {.ip = IP_V4(0x0a000004), .port = 7004},
 };
 
 static uint32_t group_number; /* Of the open ring. The names of its ports and pools have it. */
@@ -191,7 +191,7 @@ static void frame_to_an_unknown_destination_is_counted(void **state)
     group_open(nics, 0, 0);
     uint8_t byte = 1;
     struct nic_send sends[2] = {
-        {.to = {.ipv4 = 0x0a0000ff, .port = 1}, .head = &byte, .head_bytes = 1},
+        {.to = {.ip = IP_V4(0x0a0000ff), .port = 1}, .head = &byte, .head_bytes = 1},
         {.to = addresses[1], .head = &byte, .head_bytes = 1},
     };
     assert_int_equal(nic_tx_burst(nics[0], sends, 2), 1);
@@ -228,8 +228,8 @@ static void invalid_packets_are_counted_and_freed(void **state)
     (void)state;
     struct nic *nics[ENDPOINTS];
     group_open(nics, 0, BUFFERS_SMALL);
-    struct headers_end from = {mac_from_ipv4(addresses[0].ipv4), addresses[0]};
-    struct headers_end to = {mac_from_ipv4(addresses[1].ipv4), addresses[1]};
+    struct headers_end from = {mac_from_ipv4(ip_to_v4(addresses[0].ip)), addresses[0]};
+    struct headers_end to = {mac_from_ipv4(ip_to_v4(addresses[1].ip)), addresses[1]};
     uint8_t packet[HEADERS_BYTES + 8] = {0};
     struct nic_frame frame;
 

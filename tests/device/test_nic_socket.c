@@ -109,7 +109,7 @@ static void client_send(int fd, struct nic_address to, const void *data, uint32_
     struct sockaddr_in address = {
         .sin_family = AF_INET,
         .sin_port = htons(to.port),
-        .sin_addr.s_addr = htonl(to.ipv4),
+        .sin_addr.s_addr = htonl(ip_to_v4(to.ip)),
     };
     ssize_t sent = sendto(fd, data, bytes, 0, (const struct sockaddr *)&address, sizeof(address));
     assert_int_equal(sent, bytes);
@@ -381,7 +381,7 @@ static void invalid_destination_costs_only_its_frame(void **state)
     struct nic_send sends[5];
     sends_fill(sends, 5, cases.nics[1]->self);
     sends[0].to.port = 0;
-    sends[2].to = (struct nic_address){0xffffffffu, 9}; /* A broadcast. */
+    sends[2].to = (struct nic_address){IP_V4(0xffffffffu), 9}; /* A broadcast. */
     sends[4].to.port = 0;
     assert_int_equal(nic_tx_burst(cases.nics[0], sends, 5), 2);
     expect_frames(cases.nics[1], 2);
@@ -393,7 +393,6 @@ static void invalid_destination_costs_only_its_frame(void **state)
     ports_close(&cases);
 }
 
-/* The kernel would take the alias for a multicast address. */
 static void port_with_ipv4_sends_nothing_to_an_ipv6_address(void **state)
 {
     (void)state;
@@ -401,7 +400,7 @@ static void port_with_ipv4_sends_nothing_to_an_ipv6_address(void **state)
     ports_open(&cases, &plain);
     struct nic_send sends[2];
     sends_fill(sends, 2, cases.nics[1]->self);
-    sends[0].to.ipv4 = IPV6_LOOPBACK;
+    sends[0].to.ip = IP_V6_LOOPBACK;
     assert_int_equal(nic_tx_burst(cases.nics[0], sends, 2), 1);
     expect_frames(cases.nics[1], 1);
     assert_int_equal(cases.nics[0]->counters.tx_unknown, 1);
@@ -409,14 +408,14 @@ static void port_with_ipv4_sends_nothing_to_an_ipv6_address(void **state)
 }
 
 /* Linux delivers a datagram from `::`, and would send the reply to a port of its own loopback. */
-static void sender_without_a_usable_ipv6_address_gets_no_alias(void **state)
+static void sender_without_a_usable_ipv6_address_is_no_host(void **state)
 {
     (void)state;
     static const char *const senders[] = {"::", "fe80::1", "::ffff:224.0.0.1"};
     for (size_t i = 0; i < sizeof senders / sizeof senders[0]; i++) {
         union kernel_address from = {.v6 = {AF_INET6}};
         assert_int_equal(inet_pton(AF_INET6, senders[i], &from.v6.sin6_addr), 1);
-        assert_int_equal(kernel_address_get(&from).ipv4, 0);
+        assert_false(ip_is_host(kernel_address_get(&from).ip));
     }
 }
 
@@ -470,7 +469,7 @@ int main(void)
         cmocka_unit_test(frames_of_every_size_arrive),
         cmocka_unit_test(entries_arrive_in_any_number_of_fragments),
         cmocka_unit_test(port_with_ipv4_sends_nothing_to_an_ipv6_address),
-        cmocka_unit_test(sender_without_a_usable_ipv6_address_gets_no_alias),
+        cmocka_unit_test(sender_without_a_usable_ipv6_address_is_no_host),
         cmocka_unit_test(mixed_burst_reaches_each_destination),
         cmocka_unit_test(kernel_socket_and_port_exchange_frames),
         cmocka_unit_test(only_a_short_burst_drains_the_socket),

@@ -26,7 +26,7 @@ struct test_frame {
 
 static const struct filter_clients clients = {4, 5, NODE_KIND};
 static const struct nic_socket_config config = {
-    .bind.ipv4 = INADDR_LOOPBACK,
+    .bind.ip = IP_V4(INADDR_LOOPBACK),
     .accept = {sizeof(struct test_frame), 1, {{0, {1, 2, 3, 4}}}},
     .clients = &clients,
     .rx_buffer_bytes = 200000,

@@ -50,7 +50,7 @@ static int port_try(struct port *port, struct nic_address address)
 
 static void port_open(struct port *port, uint32_t ipv4)
 {
-    assert_int_equal(port_try(port, (struct nic_address){.ipv4 = ipv4}), 0);
+    assert_int_equal(port_try(port, (struct nic_address){.ip = IP_V4(ipv4)}), 0);
 }
 
 static void port_close(struct port *port)
@@ -101,7 +101,7 @@ static bool send_burst(uint32_t ipv4, bool joins)
 {
     struct nic_send sends[TX_BURST_MAX];
     for (uint32_t i = 0; i < TX_BURST_MAX; i++) {
-        sends[i] = frame_to((struct nic_address){ipv4, 7001});
+        sends[i] = frame_to((struct nic_address){IP_V4(ipv4), 7001});
         sends[i].goes_alone = !joins;
     }
     sends[TX_BURST_MAX - 1].to = live.nic->self;
@@ -114,7 +114,7 @@ static void expect_frame(struct nic *nic, const struct nic *from)
     struct nic_frame frame;
     assert_int_equal(poll(&readable, 1, POLL_MS), 1);
     assert_int_equal(nic_rx_burst(nic, &frame, 1), 1);
-    assert_int_equal(frame.from.ipv4, SEGMENT_KERNEL_IPV4);
+    assert_int_equal(ip_to_v4(frame.from.ip), SEGMENT_KERNEL_IPV4);
     assert_int_equal(frame.from.port, from->self.port);
     nic_rx_release(nic, &frame, 1);
 }
@@ -153,7 +153,7 @@ static void port_receives_every_frame_afterwards(void **state)
             struct port client;
             port_open(&client, SEGMENT_KERNEL_IPV4);
             struct nic_send send =
-                frame_to((struct nic_address){SEGMENT_KERNEL_IPV4, sender.nic->self.port});
+                frame_to((struct nic_address){IP_V4(SEGMENT_KERNEL_IPV4), sender.nic->self.port});
             assert_int_equal(nic_tx_burst(client.nic, &send, 1), 1);
             expect_frame(sender.nic, client.nic);
             port_close(&client);

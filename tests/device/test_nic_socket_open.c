@@ -108,13 +108,13 @@ static void address_of_another_machine_is_refused_with_a_remedy(void **state)
     (void)state;
     static const uint32_t addresses[] = {0xcb007107, 0xffffffff};
     for (uint32_t i = 0; i < sizeof(addresses) / sizeof(addresses[0]); i++) {
-        struct nic_socket_config config = {.bind = {addresses[i], 7001}};
+        struct nic_socket_config config = {.bind = {IP_V4(addresses[i]), 7001}};
         expect_refusal(&config, "no interface of this machine");
         expect_refusal(&config, "ip -4 -brief address");
     }
     if (nic_socket_has_ipv6()) {
         const struct ipv6 of_documents = {{0xb80d0120, 1}}; /* In 2001:db8::/32. */
-        struct nic_socket_config config = {.bind = {ipv6_name(of_documents), 7001}};
+        struct nic_socket_config config = {.bind = {ip_from_v6(of_documents), 7001}};
         expect_refusal(&config, "ip -6 -brief address");
     }
 }
@@ -153,7 +153,7 @@ static int privileged_port_child(void)
         printf("every port is free to all here, or privilege cannot be given up\n");
         return CHILD_SKIPPED;
     }
-    struct nic_socket_config config = {.bind = {LOOPBACK, 9}};
+    struct nic_socket_config config = {.bind = {IP_V4(LOOPBACK), 9}};
     struct fault fault;
     return refusal_check(&config, "CAP_NET_BIND_SERVICE", &fault) == 0 ? 0 : 1;
 }
@@ -234,11 +234,11 @@ static int small_mtu_child(void)
         printf("no network namespace to be had\n");
         return CHILD_SKIPPED;
     }
-    struct nic_address peer = {LOOPBACK, 9};
-    struct nic_address unreachable = {0xcb007107, 9};
+    struct nic_address peer = {IP_V4(LOOPBACK), 9};
+    struct nic_address unreachable = {IP_V4(0xcb007107), 9};
     struct nic_socket_config config = plain;
     uint32_t by_interface = frame_limit_find(&config);
-    config.bind.ipv4 = 0;
+    config.bind.ip = ip_from_v4(0);
     uint32_t by_all_interfaces = frame_limit_find(&config);
     config.peers = &unreachable;
     config.peer_count = 1;

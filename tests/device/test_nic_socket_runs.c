@@ -79,7 +79,7 @@ static void ports_open(struct nic_accept accept)
 {
     for (uint32_t i = 0; i < PORTS; i++) {
         struct nic_socket_config config = {
-            .bind = {.ipv4 = LOOPBACK},
+            .bind = {.ip = IP_V4(LOOPBACK)},
             .accept = accept,
             .run_buffers = i == JOINED ? NIC_RUN_BUFFERS_LIBRARY : 0,
         };
@@ -446,7 +446,7 @@ static void port_of_the_library_needs_no_more_memory_than_a_released_one(void **
 
 /* ---- The decision to join, without sockets ---- */
 
-static const struct nic_address peer = {LOOPBACK, 1};
+static const struct nic_address peer = {IP_V4(LOOPBACK), 1};
 
 /* Lose a run and repeat it. Returns the length of the pause; the run after it was joined. */
 static uint32_t pause_after_loss(struct joining *joining)
@@ -497,7 +497,7 @@ static void pause_outlasts_many_other_destinations(void **state)
     assert_true(joining_allows(&joining, peer, 2));
     joining_refused(&joining, peer);
     for (uint16_t port = 2; port < 5000; port++) {
-        assert_true(joining_allows(&joining, (struct nic_address){LOOPBACK, port}, 2));
+        assert_true(joining_allows(&joining, (struct nic_address){IP_V4(LOOPBACK), port}, 2));
     }
     assert_false(joining_allows(&joining, peer, 2));
 }

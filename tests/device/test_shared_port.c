@@ -144,7 +144,7 @@ static void open_user(struct user *user)
     const struct client_port_config config = {.spec = {.kind = NIC_AF_PACKET}, .ipv4 = 9};
     struct fault fault;
     ASSERT(shared_port_open(&user->nic, &config, &fault) == 0);
-    const struct thole_port port = {user->nic, 1, .node_count = 1, .nodes = {{1, {1, 1}}}};
+    const struct thole_port port = {user->nic, 1, .node_count = 1, .nodes = {{1, {IP_V4(1), 1}}}};
     const struct thole_setup setup = {
         .port = &port, .seed = 1, .only_reads = true, .only_asks = true};
     ASSERT(thole_open_with(&(struct thole_settings){0}, &setup, &user->client, &fault) == 0);

@@ -94,8 +94,8 @@ static bool takes(struct xdp_match match, struct packet packet)
 static struct packet datagram(uint32_t ipv4, uint16_t port)
 {
     struct packet packet = {.count = HEADERS_BYTES + 1};
-    const struct headers_end from = {mac_from_ipv4(1), {1, 1}};
-    headers_build(packet.bytes, &from, &(struct headers_end){from.mac, {ipv4, port}}, 1);
+    const struct headers_end from = {mac_from_ipv4(1), {IP_V4(1), 1}};
+    headers_build(packet.bytes, &from, &(struct headers_end){from.mac, {IP_V4(ipv4), port}}, 1);
     return packet;
 }
 

@@ -16,7 +16,7 @@ struct nodes_record records[RECORDS_MAX];
 
 struct nic_address nodes_address(uint8_t node)
 {
-    return (struct nic_address){.ipv4 = 0x0a000000u + node, .port = 7000};
+    return (struct nic_address){.ip = IP_V4(0x0a000000u + node), .port = 7000};
 }
 
 static uint64_t store_of(uint8_t node)
@@ -234,8 +234,8 @@ static void receive_members(const struct wire_frame *request)
     struct wire_member members[NODES_COUNT];
     for (uint8_t node = 1; node <= NODES_COUNT; node++) {
         const struct nic_address address = nodes_address(node);
-        members[node - 1] = (struct wire_member){
-            .store = store_of(node), .ipv4 = address.ipv4, .port = address.port, .id = node};
+        members[node - 1] =
+            (struct wire_member){.store = store_of(node), .address = address, .id = node};
     }
     struct wire_frame reply = {.members_reply = {.index = 1,
                                                  .log_id = store_of(1),

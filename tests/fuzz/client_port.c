@@ -183,7 +183,7 @@ void port_forge(struct port *port, uint8_t *data, uint32_t bytes, bool imitates)
     }
     if (bytes > 0) {
         port->has_forged = true;
-        put(&port->to_client, (struct port_frame){data, bytes, {1, 1}, port->now_ns});
+        put(&port->to_client, (struct port_frame){data, bytes, {IP_V4(1), 1}, port->now_ns});
     }
 }
 

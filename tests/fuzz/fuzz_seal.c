@@ -46,7 +46,8 @@ static bool has_flooded; /* A flood is slow, so an input has only one. */
 
 static struct seal_host *host_at(struct nic_address address)
 {
-    return &world.hosts[(address.ipv4 - world.hosts[0].port.self.ipv4) % SEAL_WORLD_HOSTS];
+    return &world.hosts[(ip_to_v4(address.ip) - ip_to_v4(world.hosts[0].port.self.ip)) %
+                        SEAL_WORLD_HOSTS];
 }
 
 static uint64_t refused_hello_count(const struct seal_host *host)

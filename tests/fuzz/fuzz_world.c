@@ -43,7 +43,7 @@ static struct checkpoint checkpoints[FUZZ_STAGE_COUNT];
 
 struct nic_address fuzz_node_address(uint8_t node)
 {
-    return (struct nic_address){.ipv4 = 0x0a000000u + node, .port = PORT};
+    return (struct nic_address){.ip = IP_V4(0x0a000000u + node), .port = PORT};
 }
 
 struct nic_address fuzz_client_address(uint32_t client)

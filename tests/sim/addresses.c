@@ -10,10 +10,13 @@
 
 #include <string.h>
 
-#define IPV4_BASE 0x0a000001u
+constexpr uint32_t IPV4_BASE = 0x0a000001;
+
+/* IPv6 addresses are as long as one can be, and differ in neither their first nor last word. */
+constexpr uint32_t IPV6_WORD = 0xfdfdfdfd;
+constexpr uint32_t IPV6_BASE = 0xfdfdfd00;
 
 static bool has_ipv6;
-static uint32_t aliases[SIM_ENDPOINTS_MAX];
 
 static struct names {
     struct prng prng;
@@ -22,30 +25,12 @@ static struct names {
     uint16_t previous_ports[SIM_NODES_MAX];
 } names;
 
-/* The addresses are as long as one can be, and differ in neither their first nor their last word.
- */
-static void name_hosts(void)
-{
-    ipv6_reset((struct siphash_key){{1, 2}});
-    for (uint32_t endpoint = 0; endpoint < SIM_ENDPOINTS_MAX; endpoint++) {
-        uint8_t bytes[sizeof(struct ipv6)];
-        struct ipv6 address;
-        memset(bytes, 0xfd, sizeof bytes);
-        bytes[7] = (uint8_t)endpoint;
-        memcpy(&address, bytes, sizeof address);
-        aliases[endpoint] = ipv6_name(address);
-    }
-}
-
 void addresses_begin(struct sim *sim, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, ~seed);
     has_ipv6 = !sim->swarm.is_timed && prng_below(&prng, 4) == 0;
-    if (has_ipv6 && aliases[0] == 0) {
-        name_hosts();
-    }
-    SIM_TRACE(sim, "the hosts have %s", nic_family_name(link_address(0).ipv4));
+    SIM_TRACE(sim, "the hosts have %s", ip_family_name(link_address(0).ip));
     const bool has_names = sim_has(sim, FAULT_MEMBERS) && prng_below(&prng, 2) == 0;
     const uint32_t lookup_ppm = has_names ? 100000u >> prng_below(&prng, 8) : 0;
     names = (struct names){.prng = prng, .lookup_ppm = lookup_ppm};
@@ -104,17 +89,13 @@ void addresses_hide_logged(const struct sim *sim, struct sim_frame *frame)
 
 struct nic_address link_address(uint32_t endpoint)
 {
-    return (struct nic_address){has_ipv6 ? aliases[endpoint] : IPV4_BASE + endpoint, SIM_PORT};
+    const struct ip_address ipv6 = {{IPV6_WORD, IPV6_BASE + endpoint, IPV6_WORD, IPV6_WORD}};
+    return (struct nic_address){has_ipv6 ? ipv6 : ip_from_v4(IPV4_BASE + endpoint), SIM_PORT};
 }
 
 uint32_t link_endpoint(struct nic_address address)
 {
-    if (!has_ipv6) {
-        return address.ipv4 - IPV4_BASE;
-    }
-    uint32_t endpoint = 0;
-    while (endpoint < SIM_ENDPOINTS_MAX && aliases[endpoint] != address.ipv4) {
-        endpoint++;
-    }
-    return endpoint;
+    uint32_t endpoint =
+        has_ipv6 ? address.ip.words[1] - IPV6_BASE : ip_to_v4(address.ip) - IPV4_BASE;
+    return ip_equal(address.ip, link_address(endpoint).ip) ? endpoint : SIM_ENDPOINTS_MAX;
 }

@@ -113,7 +113,7 @@ void loop_net_open(struct loop_net *net, uint32_t port_count, uint32_t frame_byt
         port->frames = calloc(LOOP_FRAMES_MAX, sizeof *port->frames);
         ASSERT(port->frames != NULL);
         port->nic = (struct nic){.ops = &ops,
-                                 .self = {.ipv4 = 0x0a000001u + i, .port = 7000},
+                                 .self = {.ip = IP_V4(0x0a000001u + i), .port = 7000},
                                  .frame_bytes_max = frame_bytes_max};
     }
 }

@@ -19,7 +19,7 @@ static inline uint64_t member_frames_number(struct prng *prng)
 static inline struct nic_address member_frames_address(struct prng *prng)
 {
     uint32_t ipv4 = (uint32_t)prng_between(prng, 0x7f000001, 0x7f0000fe);
-    return (struct nic_address){ipv4, (uint16_t)prng_between(prng, 1, UINT16_MAX)};
+    return (struct nic_address){IP_V4(ipv4), (uint16_t)prng_between(prng, 1, UINT16_MAX)};
 }
 
 /* Append an address as typed to the payload. */
@@ -44,7 +44,7 @@ member_frames_use_ipv6(struct prng *prng, struct wire_frame *frame, uint8_t *pay
 {
     frame->members_reply.has_ipv6 = true;
     for (uint32_t i = 0; i < frame->members_reply.count; i++) {
-        struct wire_member member;
+        struct member_layout member;
         memcpy(&member, payload + i * sizeof member, sizeof member);
         member.ipv4 = 0;
         memcpy(payload + i * sizeof member, &member, sizeof member);
@@ -55,12 +55,12 @@ member_frames_use_ipv6(struct prng *prng, struct wire_frame *frame, uint8_t *pay
     }
 }
 
-static inline struct wire_member member_frames_member(struct prng *prng, uint8_t id)
+static inline struct member_layout member_frames_member(struct prng *prng, uint8_t id)
 {
-    struct wire_member member = {.store = prng_next(prng), .id = id};
+    struct member_layout member = {.store = prng_next(prng), .id = id};
     if (prng_chance(prng, 800000)) {
         const struct nic_address address = member_frames_address(prng);
-        member.ipv4 = address.ipv4;
+        member.ipv4 = ip_to_v4(address.ip);
         member.port = address.port;
     }
     member.is_working = (uint8_t)prng_below(prng, 2);
@@ -84,7 +84,7 @@ static inline void member_frames_list(struct prng *prng, struct wire_frame *fram
     reply->empty = prng_chance(prng, 200000);
     for (uint32_t i = 0; i < reply->count; i++) {
         id = (uint8_t)(id + (prng_chance(prng, 700000) ? 1 : 3));
-        const struct wire_member member = member_frames_member(prng, id);
+        const struct member_layout member = member_frames_member(prng, id);
         bool votes = i == 0 || (i < VOTERS_MAX && prng_chance(prng, 700000));
         bool is_outgoing = is_joint && i < VOTERS_MAX && prng_chance(prng, 700000);
         reply->voters |= votes ? set_of(id) : 0;
@@ -114,8 +114,10 @@ member_frames_change(struct prng *prng, struct wire_frame *frame, uint8_t *paylo
     if (what->kind == RAFT_ADD || what->kind == RAFT_MOVE) {
         frame->change.address = member_frames_address(prng);
         if (prng_chance(prng, 300000)) {
-            frame->change.address.ipv4 = 0;
+            struct ipv6 address;
             member_frames_ipv6(prng, frame, payload);
+            memcpy(&address, payload, sizeof address);
+            frame->change.address.ip = ip_from_v6(address);
         }
         member_frames_text(prng, frame, payload);
     }

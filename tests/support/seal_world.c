@@ -84,7 +84,7 @@ void seal_world_open(struct seal_world *world, uint64_t seed)
         struct seal_host *host = &world->hosts[i];
         bool is_node = i < SEAL_WORLD_NODES;
         *host = (struct seal_host){
-            .port = {.ops = &ops, .self = {0x0a000001u + i, 7000}, FRAME_BYTES_MAX},
+            .port = {.ops = &ops, .self = {IP_V4(0x0a000001u + i), 7000}, FRAME_BYTES_MAX},
             .world = world,
             .config = {.keys = &host->keys,
                        .cluster = SEAL_WORLD_CLUSTER,

@@ -49,7 +49,7 @@ static enum ask_progress receive_members(struct ask *ask, const struct wire_fram
     *members = (struct member_list){reply->header.from, report.sender, reply->members_reply};
     for (uint32_t i = 0; i < members->reply.count; i++) {
         members->list[i] = report.members[i];
-        members->list[i].port = hides_addresses ? 0 : members->list[i].port;
+        members->list[i].address.port = hides_addresses ? 0 : members->list[i].address.port;
     }
     wire_address_text(reply, members->address);
     return ASK_COMPLETE;

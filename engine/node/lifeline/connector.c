@@ -7,9 +7,9 @@
 #define BURST_ATTEMPTS_MAX 16u      /* Within CONNECTOR_RETRY_NS. */
 #define PATIENCE_MIN_NS    2000000u /* Beside two round trips. */
 
-void connector_init(struct lifeline_connector *connector, uint32_t own_ipv4)
+void connector_init(struct lifeline_connector *connector, struct ip_address own)
 {
-    *connector = (struct lifeline_connector){.own_ipv4 = own_ipv4, .fd = -1, .due_ns = UINT64_MAX};
+    *connector = (struct lifeline_connector){.own = own, .fd = -1, .due_ns = UINT64_MAX};
 }
 
 void connector_follow(struct lifeline_connector *connector,
@@ -21,7 +21,7 @@ void connector_follow(struct lifeline_connector *connector,
         return;
     }
     tcp_close(connector->fd);
-    connector_init(connector, connector->own_ipv4);
+    connector_init(connector, connector->own);
     connector->to = to;
     connector->greeting = greeting;
     connector->due_ns = to.port != 0 ? 0 : UINT64_MAX;
@@ -67,11 +67,10 @@ static bool attempt(struct lifeline_connector *connector, uint64_t now_ns)
     connector->due_ns =
         now_ns + (connector->is_closed ? connector->patience_ns : CONNECTOR_RETRY_NS);
     connector->patience_ns = min_u64(2 * connector->patience_ns, CONNECTOR_RETRY_NS);
-    uint32_t own = connector->own_ipv4;
-    if (!nic_same_family(own, connector->to.ipv4)) {
-        own = ipv6_is_alias(connector->to.ipv4) ? IPV6_ANY : 0;
-    }
-    connector->fd = tcp_open((struct nic_address){.ipv4 = own});
+    const struct ip_address to = connector->to.ip;
+    const struct ip_address own =
+        ip_same_family(connector->own, to) ? connector->own : ip_any_like(to);
+    connector->fd = tcp_open((struct nic_address){.ip = own});
     if (connector->fd < 0) {
         return end(connector, -connector->fd, now_ns);
     }

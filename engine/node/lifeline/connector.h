@@ -17,7 +17,7 @@
 #define CONNECTOR_PAUSE_MAX_NS (60 * CONNECTOR_RETRY_NS)
 
 struct lifeline_connector {
-    uint32_t own_ipv4;
+    struct ip_address own;
     struct nic_address to; /* Port 0: it watches no node. */
     uint64_t greeting;
     int fd;          /* Wait for its input, unless it is negative, ... */
@@ -32,7 +32,7 @@ struct lifeline_connector {
     uint32_t burst_count;
 };
 
-void connector_init(struct lifeline_connector *connector, uint32_t own_ipv4);
+void connector_init(struct lifeline_connector *connector, struct ip_address own);
 
 /* Watch this node from now on, or none. A greeted connection to the same node stays. Otherwise the
  * next attempt is due at once, because a node that was paused also greets late. */

@@ -18,16 +18,6 @@ enum { FD_WAKE, FD_CONNECTOR, FD_LISTENER, FD_COUNT = FD_LISTENER + LISTENER_FDS
 /* Also the loop's descriptor, and a connection that has no slot yet. */
 #define DESCRIPTORS_MAX (FD_COUNT + 2)
 
-union target {
-    struct {
-        uint32_t ipv4;
-        uint16_t port;
-        uint8_t node;
-        bool is_named; /* By that node's `lifeline`. */
-    };
-    uint64_t word;
-};
-
 /* It distinguishes the node from other programs on its port, and does not reveal the cluster id. */
 static uint64_t greeting_of(const struct lifeline *line, uint8_t node)
 {
@@ -36,7 +26,7 @@ static uint64_t greeting_of(const struct lifeline *line, uint8_t node)
 
 static bool is_named(const struct lifeline *line)
 {
-    return line->config.self->lifeline.ipv4 != 0;
+    return ip_is_set(line->config.self->lifeline.ip);
 }
 
 static const char *cause_of(const struct lifeline *line, int error)
@@ -57,13 +47,12 @@ static void report(struct lifeline *line, int error)
                                                : LIFELINE_WORKS;
     const struct nic_address own = line->listener.address;
     bool is_ceded = line->listener.is_ceded;
-    char text[IPV6_TEXT_BYTES];
+    char text[IP_TEXT_BYTES];
     if (error != 0 && (error != line->printed_error || is_ceded != line->printed_ceded)) {
         fprintf(line->config.out,
                 "node %u does not listen on TCP port %u of %s: %s. If it crashes as the leader, "
                 "the others wait for the election timeout\n",
-                line->config.self->id, own.port, nic_host_text(own.ipv4, text),
-                cause_of(line, error));
+                line->config.self->id, own.port, ip_text(own.ip, text), cause_of(line, error));
     } else if (error != line->printed_error && line->listener.fd >= 0) {
         fprintf(line->config.out, "node %u now listens on TCP port %u\n", line->config.self->id,
                 own.port);
@@ -83,6 +72,19 @@ static void await_work(const struct lifeline *line, struct pollfd fds[FD_COUNT],
     (void)poll(fds, FD_COUNT, (int)((wait_ns + NS_PER_MS - 1) / NS_PER_MS));
 }
 
+/* Returns the node to watch. */
+static uint8_t take_orders(struct lifeline *line)
+{
+    (void)pthread_mutex_lock(&line->lock);
+    const struct lifeline_target target = line->orders.target;
+    memcpy(line->listener.members, line->orders.members, sizeof line->listener.members);
+    (void)pthread_mutex_unlock(&line->lock);
+    /* Between a management network and that of the frames, the kernel knows the way. */
+    line->connector.own = target.is_named == is_named(line) ? line->listener.address.ip : IP_NONE;
+    connector_follow(&line->connector, target.address, greeting_of(line, target.node));
+    return target.node;
+}
+
 static void *run(void *context)
 {
     struct lifeline *line = context;
@@ -96,13 +98,7 @@ static void *run(void *context)
         uint64_t now_ns = clock_now_ns();
         if (fds[FD_WAKE].revents != 0) {
             (void)eventfd_read(line->thread_fd, &(eventfd_t){0});
-            const union target target = {.word = line->target};
-            watched = target.node;
-            /* Between a management network and that of the frames, the kernel knows the way. */
-            line->connector.own_ipv4 =
-                target.is_named == is_named(line) ? line->listener.address.ipv4 : 0;
-            connector_follow(&line->connector, (struct nic_address){target.ipv4, target.port},
-                             greeting_of(line, watched));
+            watched = take_orders(line);
         }
         /* The loop reads its descriptor once for each evidence that it finds. */
         if (connector_step(&line->connector, now_ns) &&
@@ -122,7 +118,7 @@ static void *run(void *context)
 /* ---- The poll loop. ---- */
 
 /* Where a peer listens: by its own report, or else by this node's file. */
-static union target
+static struct lifeline_target
 target_of(const struct lifeline *line, const struct replica *replica, uint8_t peer)
 {
     const struct config *cluster = line->config.cluster;
@@ -133,7 +129,25 @@ target_of(const struct lifeline *line, const struct replica *replica, uint8_t pe
     }
     const struct nic_address address =
         named.port != 0 ? named : replica_peer_address(replica, peer);
-    return (union target){{address.ipv4, address.port, peer, named.port != 0}};
+    return (struct lifeline_target){address, peer, named.port != 0};
+}
+
+/* While the thread holds the lock, a change waits for the next exchange. */
+static void give_orders(struct lifeline *line, const struct lifeline_orders *orders, bool wakes)
+{
+    const struct lifeline_target *given = &line->orders.target;
+    bool is_same = nic_address_equal(orders->target.address, given->address) &&
+                   orders->target.node == given->node &&
+                   orders->target.is_named == given->is_named &&
+                   memcmp(orders->members, line->orders.members, sizeof orders->members) == 0;
+    if (!is_same && pthread_mutex_trylock(&line->lock) == 0) {
+        line->orders = *orders;
+        (void)pthread_mutex_unlock(&line->lock);
+        wakes = true;
+    }
+    if (wakes) {
+        (void)eventfd_write(line->thread_fd, 1);
+    }
 }
 
 void lifeline_exchange(struct lifeline *line, struct replica *replica, uint64_t now_ns)
@@ -155,26 +169,24 @@ void lifeline_exchange(struct lifeline *line, struct replica *replica, uint64_t 
     if (is_needed && line->leader == RAFT_NO_NODE) {
         return; /* The connection stays, because the same leader may be heard again. */
     }
-    union target target = {.word = 0};
+    struct lifeline_orders orders = {};
     if (is_needed && line->leader != line->config.self->id) {
-        target = target_of(line, replica, line->leader);
+        orders.target = target_of(line, replica, line->leader);
         /* A cluster without the setting needs no query, unless a connection fails. */
         bool is_failing = line->state == LIFELINE_NO_CONNECTION;
         if ((is_failing && !line->was_failing) ||
-            (line->leader != before && (is_named(line) || target.is_named))) {
+            (line->leader != before && (is_named(line) || orders.target.is_named))) {
             replica_query_leader(replica, now_ns);
         }
         line->was_failing = is_failing;
     }
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         bool is_peer = i < members->member_count && members->members[i].id != line->config.self->id;
-        uint32_t ipv4 = is_peer ? target_of(line, replica, members->members[i].id).ipv4 : 0;
-        atomic_store_explicit(&line->listener.members[i], ipv4, memory_order_relaxed);
+        if (is_peer) {
+            orders.members[i] = target_of(line, replica, members->members[i].id).address.ip;
+        }
     }
-    if (target.word != line->target || line->leader != before) {
-        line->target = target.word;
-        (void)eventfd_write(line->thread_fd, 1);
-    }
+    give_orders(line, &orders, line->leader != before);
 }
 
 /* ---- Start and stop. ---- */
@@ -209,12 +221,13 @@ void lifeline_describe(const struct config_node *self, struct report *report)
 int lifeline_start(struct lifeline *line, const struct lifeline_config *config)
 {
     line->config = *config;
+    line->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     if (!config->cluster->has_lifeline) {
         line->state = LIFELINE_OFF;
         return -1;
     }
     raise_descriptor_limit();
-    int probe = tcp_open((struct nic_address){.ipv4 = config->address.ipv4});
+    int probe = tcp_open((struct nic_address){.ip = config->address.ip});
     tcp_close(probe);
     if (probe == -EADDRNOTAVAIL && !is_named(line)) {
         line->state = LIFELINE_OWN_ADDRESS;
@@ -222,7 +235,7 @@ int lifeline_start(struct lifeline *line, const struct lifeline_config *config)
     }
     const struct nic_address own =
         is_named(line) ? config_lifeline_address(config->self) : config->address;
-    connector_init(&line->connector, own.ipv4);
+    connector_init(&line->connector, own.ip);
     listener_open(&line->listener, own, greeting_of(line, config->self->id));
     line->thread_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     line->loop_fd = line->thread_fd < 0 ? -1 : eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);

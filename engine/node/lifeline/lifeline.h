@@ -30,6 +30,18 @@ struct lifeline_config {
     FILE *out;
 };
 
+struct lifeline_target {
+    struct nic_address address;
+    uint8_t node;
+    bool is_named; /* By that node's `lifeline`. */
+};
+
+/* What the poll loop passes to the thread. */
+struct lifeline_orders {
+    struct lifeline_target target; /* The node to watch. */
+    struct ip_address members[NODES_MAX];
+};
+
 /* It begins as zeros. */
 struct lifeline {
     uint8_t leader;         /* When the poll loop last looked. */
@@ -37,8 +49,9 @@ struct lifeline {
     _Atomic bool runs;      /* The thread and the descriptors exist. */
     _Atomic bool is_needed; /* The group has LIFELINE_VOTERS_MIN voters. */
     _Atomic enum lifeline_state state;
-    bool was_failing;        /* The state was LIFELINE_NO_CONNECTION when the loop last looked. */
-    _Atomic uint64_t target; /* The node to watch, with its address. */
+    bool was_failing;     /* The state was LIFELINE_NO_CONNECTION when the loop last looked. */
+    pthread_mutex_t lock; /* The loop changes the orders under it, and never waits for it. */
+    struct lifeline_orders orders;
     struct lifeline_config config;
     pthread_t thread;
     int thread_fd; /* Wakes the thread. */

@@ -60,17 +60,17 @@ static bool table_has_listener(const char *table, struct nic_address address)
 {
     char own[48];
     char any[16];
-    struct ipv6 ipv6;
-    if (ipv6_find(address.ipv4, &ipv6)) {
+    if (ip_is_v6(address.ip)) {
+        const struct ipv6 ipv6 = ip_to_v6(address.ip);
         uint32_t words[4];
         memcpy(words, &ipv6, sizeof words);
         (void)snprintf(own, sizeof own, "%08X%08X%08X%08X:%04X ", words[0], words[1], words[2],
                        words[3], address.port);
     } else {
-        (void)snprintf(own, sizeof own, "%08X:%04X ", htonl(address.ipv4), address.port);
+        (void)snprintf(own, sizeof own, "%08X:%04X ", htonl(ip_to_v4(address.ip)), address.port);
     }
     (void)snprintf(any, sizeof any, "00000000:%04X ", address.port);
-    const char *wanted = !nic_is_any(address.ipv4) ? own : strchr(own, ':');
+    const char *wanted = !ip_is_any(address.ip) ? own : strchr(own, ':');
     struct file_lines lines;
     bool found = false;
     file_lines_open(&lines, "/proc/self/net/%s", table);
@@ -139,14 +139,14 @@ void listener_cut(const struct lifeline_listener *listener)
 }
 
 /* The connections of a host, less the members that run there. */
-static int count_surplus(const struct lifeline_listener *listener, uint32_t ipv4)
+static int count_surplus(const struct lifeline_listener *listener, struct ip_address ip)
 {
     int surplus = 0;
     for (uint32_t i = 0; i < LISTENER_CONNECTIONS_MAX; i++) {
-        surplus += listener->connections[i].ipv4 == ipv4;
+        surplus += ip_equal(listener->connections[i].ip, ip);
     }
     for (uint32_t i = 0; i < NODES_MAX; i++) {
-        surplus -= listener->members[i] == ipv4;
+        surplus -= ip_equal(listener->members[i], ip);
     }
     return surplus;
 }
@@ -161,7 +161,7 @@ static struct listener_connection *choose_slot(struct lifeline_listener *listene
         if (slot->fd < 0) {
             return slot;
         }
-        int surplus = count_surplus(listener, slot->ipv4);
+        int surplus = count_surplus(listener, slot->ip);
         if (chosen == NULL || surplus > most ||
             (surplus == most && slot->number < chosen->number)) {
             chosen = slot;
@@ -183,7 +183,7 @@ static void accept_one(struct lifeline_listener *listener)
     fd = move_up(listener, fd);
     struct listener_connection *slot = choose_slot(listener);
     tcp_close(atomic_exchange(&slot->fd, fd));
-    slot->ipv4 = kernel_address_get(&from).ipv4;
+    slot->ip = kernel_address_get(&from).ip;
     slot->number = ++listener->accepted_count;
     /* If this fails, the follower connects again. */
     (void)send(fd, &listener->greeting, sizeof listener->greeting, MSG_NOSIGNAL);

@@ -23,7 +23,7 @@
 
 struct listener_connection {
     _Atomic int fd; /* -1: the slot is free. */
-    uint32_t ipv4;
+    struct ip_address ip;
     uint64_t number; /* In the order of acceptance. */
 };
 
@@ -37,7 +37,7 @@ struct lifeline_listener {
     bool is_ceded;  /* The port is that of another program. */
     uint64_t accepted_count;
     struct listener_connection connections[LISTENER_CONNECTIONS_MAX];
-    _Atomic uint32_t members[NODES_MAX]; /* Their addresses; any thread may set them. */
+    struct ip_address members[NODES_MAX]; /* The caller sets them. */
 };
 
 /* Find out whether the port is another program's, which can take a moment. It does not listen yet.

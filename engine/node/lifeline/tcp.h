@@ -23,7 +23,7 @@ static inline void tcp_set(int fd, int level, int option, int value)
  * its options. */
 static inline int tcp_open(struct nic_address own)
 {
-    int fd = kernel_socket(kernel_family(own.ipv4), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int fd = kernel_socket(kernel_family(own.ip), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
         return -errno;
     }

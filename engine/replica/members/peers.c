@@ -102,7 +102,7 @@ static bool is_bound_to_address(const struct replica *r, uint8_t node)
 }
 
 /* The address of the node for which the source of a frame stands; port 0: none. */
-static struct nic_address
+[[gnu::noinline]] static struct nic_address
 address_behind(const struct replica *r, uint8_t node, struct nic_address source)
 {
     const struct node_addresses *known = &r->members->addresses[node];
@@ -149,19 +149,28 @@ static bool has_two_stores(const struct replica *r, uint8_t node)
 
 /* A late frame from an old address must not divert the frames to a node that is heard. But of two
  * machines with one id, each needs replies, so the one that has sent last gets the frames. */
+[[gnu::noinline]] static void
+hear_elsewhere(struct replica *r, uint8_t node, struct nic_address source)
+{
+    struct node_addresses *addresses = &r->members->addresses[node];
+    const struct nic_address address = address_behind(r, node, source);
+    if (!nic_address_equal(addresses->current, address) && addresses->heard_ns != 0 &&
+        r->context.now_ns - addresses->heard_ns < r->config.election_min_ns / 4 &&
+        !has_two_stores(r, node)) {
+        return;
+    }
+    use_address(r, node, address);
+    addresses->heard_ns = r->context.now_ns;
+}
+
 void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address address)
 {
     struct node_addresses *addresses = &r->members->addresses[node];
-    if (UNLIKELY(!nic_address_equal(addresses->current, address))) {
-        address = address_behind(r, node, address);
-        if (!nic_address_equal(addresses->current, address) && addresses->heard_ns != 0 &&
-            r->context.now_ns - addresses->heard_ns < r->config.election_min_ns / 4 &&
-            !has_two_stores(r, node)) {
-            return;
-        }
-        use_address(r, node, address);
+    if (LIKELY(nic_address_equal(addresses->current, address))) {
+        addresses->heard_ns = r->context.now_ns;
+    } else {
+        hear_elsewhere(r, node, address);
     }
-    addresses->heard_ns = r->context.now_ns;
 }
 
 /* A host name stays unresolved until replica_resolve_member(). */
@@ -286,32 +295,6 @@ static void update_addresses(struct replica *r)
     }
 }
 
-void replica_hold_addresses(struct replica *r)
-{
-    if (LIKELY(!ipv6_is_alias(r->members->addresses[r->config.self].listed.ipv4))) {
-        for (uint32_t i = 0; i < r->context.peer_count; i++) { /* Only a lifeline may have IPv6. */
-            uint8_t node = r->context.peers[i].id;
-            ipv6_hold_instead(r->members->addresses[node].held,
-                              r->members->reports[node].lifeline.ipv4);
-        }
-        return;
-    }
-    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
-        struct node_addresses *known = &r->members->addresses[node];
-        const struct nic_address all[] = {r->members->reports[node].lifeline,
-                                          known->current,
-                                          known->listed,
-                                          known->member,
-                                          known->reported,
-                                          known->kept};
-        static_assert(sizeof all / sizeof *all == sizeof known->held / sizeof *known->held,
-                      "each address has a hold");
-        for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
-            ipv6_hold_instead(&known->held[i], all[i].ipv4);
-        }
-    }
-}
-
 /* ---- Peers. ---- */
 
 static void add_peer(struct replica *r, uint8_t node)
@@ -360,12 +343,9 @@ static struct nic_address kept_address(const struct replica *r, uint32_t slot)
 {
     const struct kept_member *member = &r->members->kept.members[slot];
     const struct kept_ipv6 *kept = &r->found.members_ipv6;
-    if (ipv6_is_unicast(kept->addresses[slot])) {
-        uint32_t alias = ipv6_name(kept->addresses[slot]);
-        return (struct nic_address){alias, alias != 0 ? kept->ports[slot] : 0};
-    }
-    return nic_ipv4_is_group(member->ipv4) ? (struct nic_address){0}
-                                           : (struct nic_address){member->ipv4, member->port};
+    const struct nic_address ipv6 = {ip_from_v6(kept->addresses[slot]), kept->ports[slot]};
+    const struct nic_address ipv4 = {IP_V4(member->ipv4), member->port};
+    return ip_is_host(ipv6.ip) ? ipv6 : ip_is_host(ipv4.ip) ? ipv4 : (struct nic_address){};
 }
 
 /* Damage may hide the entries that have added or moved these nodes. A report can be older still, so
@@ -486,7 +466,7 @@ void replica_resolve_member(struct replica *replica, uint8_t node, struct nic_ad
     ASSERT(address.port != 0);
     struct node_addresses *addresses = &replica->members->addresses[node];
     bool is_self = node == replica->config.self;
-    if (is_self && nic_is_loopback(address.ipv4) && !nic_is_loopback(addresses->listed.ipv4)) {
+    if (is_self && ip_is_loopback(address.ip) && !ip_is_loopback(addresses->listed.ip)) {
         addresses->is_own_host = true;
         return; /* Installers give a machine's own name this address. Its peers find another. */
     }

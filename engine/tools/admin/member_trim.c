@@ -14,7 +14,7 @@ static struct nic_address address_of(const struct cluster_view *cluster,
 {
     uint32_t i = answers_slot_of(&cluster->config, member->id);
     bool is_reached = i < cluster->config.node_count && cluster->answers[i].reachable;
-    return is_reached ? cluster->config.nodes[i].address : wire_member_address(member);
+    return is_reached ? cluster->config.nodes[i].address : member->address;
 }
 
 /* Ask the members that work, and a new node that has answered. False: the leader is silent. */

@@ -35,12 +35,12 @@ void cluster_set_close(struct cluster_set *set)
     }
 }
 
-static void move_host(struct cluster_view *view, const char *host, uint32_t ipv4)
+static void move_host(struct cluster_view *view, const char *host, struct ip_address ip)
 {
     for (uint32_t i = 0; i < view->config.node_count; i++) {
         struct config_node *node = &view->config.nodes[i];
         if (strcmp(node->host, host) == 0) {
-            node->address = view->listed[node->id] = (struct nic_address){ipv4, node->port};
+            node->address = view->listed[node->id] = (struct nic_address){ip, node->port};
             client_offer_address(view->client, node->id, node->address);
         }
     }
@@ -56,7 +56,7 @@ int cluster_set_follow_hosts(const struct cluster_set *set, struct fault *fault)
         struct nic_address address;
         bool has_moved = host_watch_collect(watch, slot, &address);
         for (uint32_t i = 0; i < set->count && has_moved; i++) {
-            move_host(set->views[i], host_watch_name(watch, slot), address.ipv4);
+            move_host(set->views[i], host_watch_name(watch, slot), address.ip);
         }
     }
     return 0;

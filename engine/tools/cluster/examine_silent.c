@@ -20,7 +20,7 @@
  * -1. */
 static int send_probe(struct nic_address address)
 {
-    int fd = kernel_socket(kernel_family(address.ipv4), SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK);
+    int fd = kernel_socket(kernel_family(address.ip), SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd >= 0 && (kernel_connect(fd, address) != 0 || send(fd, "", 1, MSG_NOSIGNAL) != 1)) {
         (void)close(fd);
         fd = -1;

@@ -15,8 +15,8 @@ bool first_keys_is_on_loopback(const struct config *file)
 {
     for (const struct config_node *node = file->nodes; node < file->nodes + file->node_count;
          node++) {
-        if (!nic_is_loopback(node->address.ipv4) ||
-            !nic_is_loopback(config_listen_address(node, NIC_UDP).ipv4)) {
+        if (!ip_is_loopback(node->address.ip) ||
+            !ip_is_loopback(config_listen_address(node, NIC_UDP).ip)) {
             return false;
         }
     }

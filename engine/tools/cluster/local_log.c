@@ -84,8 +84,8 @@ bool local_log_has_family(const struct config *config, const struct config_node 
     }
     bool has = false;
     for (uint32_t i = 0; i < NODES_MAX; i++) {
-        has = has || (ipv6_is_alias(node->address.ipv4) ? found.members_ipv6.ports[i]
-                                                        : found.members.members[i].port) != 0;
+        has = has || (ip_is_v6(node->address.ip) ? found.members_ipv6.ports[i]
+                                                 : found.members.members[i].port) != 0;
     }
     return has;
 }

@@ -57,7 +57,7 @@ ask_node(struct cluster_view *cluster, struct nic_address address, struct standi
 static bool reach_node(struct cluster_view *cluster, struct standing *standing)
 {
     const struct nic_address listed = cluster->listed[standing->node];
-    const struct nic_address expected = wire_member_address(&standing->member);
+    const struct nic_address expected = standing->member.address;
     if (ask_node(cluster, listed, standing)) {
         return true;
     }

@@ -90,11 +90,11 @@ int own_node_resolve(const struct config *file, uint8_t *node, struct fault *fau
 
 bool own_node_lacks_address(struct nic_address address)
 {
-    int fd = kernel_socket(kernel_family(address.ipv4), SOCK_DGRAM | SOCK_CLOEXEC);
+    int fd = kernel_socket(kernel_family(address.ip), SOCK_DGRAM | SOCK_CLOEXEC);
     if (fd < 0) {
         return false;
     }
-    bool lacks = kernel_bind(fd, (struct nic_address){address.ipv4}) != 0 && errno == EADDRNOTAVAIL;
+    bool lacks = kernel_bind(fd, (struct nic_address){address.ip}) != 0 && errno == EADDRNOTAVAIL;
     (void)close(fd);
     return lacks;
 }

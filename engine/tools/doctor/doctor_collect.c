@@ -120,8 +120,9 @@ static void collect_net(struct doctor_facts *facts)
         break;
     }
     ASSERT(result == 0 || facts->device.code != 0);
-    if (facts->plan.self.ipv4 != 0 && !ipv6_is_alias(facts->plan.self.ipv4)) {
-        result = interface_address_check(&facts->plan.spec, facts->plan.self.ipv4, &facts->address);
+    if (ip_is_set(facts->plan.self.ip) && !ip_is_v6(facts->plan.self.ip)) {
+        result = interface_address_check(&facts->plan.spec, ip_to_v4(facts->plan.self.ip),
+                                         &facts->address);
         ASSERT(result == 0 || facts->address.code != 0);
     }
 }

@@ -18,7 +18,7 @@ static bool may_listen(const struct node_answer *answer)
 
 static bool is_remote(const struct health_nodes *nodes, uint32_t slot)
 {
-    return !nic_is_loopback(nodes->config->nodes[slot].address.ipv4);
+    return !ip_is_loopback(nodes->config->nodes[slot].address.ip);
 }
 
 static bool bypasses_kernel(const struct node_answer *answer)

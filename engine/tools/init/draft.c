@@ -46,10 +46,9 @@ static int read_endpoint(const char *typed, struct endpoint *endpoint, struct fa
     }
     *endpoint = (struct endpoint){0};
     if (nic_address_parse(text, &address)) {
-        char host[IPV6_TEXT_BYTES];
-        (void)snprintf(endpoint->host, sizeof endpoint->host,
-                       ipv6_is_alias(address.ipv4) ? "[%s]" : "%s",
-                       nic_host_text(address.ipv4, host));
+        char host[IP_TEXT_BYTES];
+        (void)snprintf(endpoint->host, sizeof endpoint->host, ip_is_v6(address.ip) ? "[%s]" : "%s",
+                       ip_text(address.ip, host));
         endpoint->port = address.port;
     } else if (!config_host_parse(text, endpoint->host, &endpoint->port)) {
         memcpy(endpoint->host, text, strlen(text) + 1);

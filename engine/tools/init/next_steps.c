@@ -93,9 +93,9 @@ static void print_machines(const struct next_steps *steps)
             first++;
         }
         if (first == i) {
-            char text[IPV6_TEXT_BYTES];
+            char text[IP_TEXT_BYTES];
             printf("On %s:\n",
-                   node->host[0] != '\0' ? node->host : nic_host_text(node->address.ipv4, text));
+                   node->host[0] != '\0' ? node->host : ip_text(node->address.ip, text));
             print_machine(steps, node, false);
         }
     }

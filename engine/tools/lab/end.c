@@ -83,7 +83,8 @@ static bool is_lab_config(const char *path)
     struct fault ignored = {0};
     bool is_lab = config_load(&config, path, &ignored) == 0;
     for (uint32_t i = 0; is_lab && i < config.node_count; i++) {
-        is_lab = config.nodes[i].id == i + 1 && config.nodes[i].address.ipv4 == LAB_FIRST_IPV4 + i;
+        is_lab = config.nodes[i].id == i + 1 &&
+                 ip_to_v4(config.nodes[i].address.ip) == LAB_FIRST_IPV4 + i;
     }
     return is_lab;
 }

@@ -80,7 +80,7 @@ static int device_open(struct shared_port *port, struct fault *fault)
     uint32_t frame_bytes = port->queues[0].frame_bytes_max;
     const struct nic_port_config config = {
         .spec = &client->spec,
-        .self = {client->ipv4, queues[0].udp_port},
+        .self = {IP_V4(client->ipv4), queues[0].udp_port},
         .queues = queues,
         .queue_count = port->queue_count,
         .frame_bytes_min = frame_bytes != 0 ? frame_bytes : client->frame_bytes_min,

@@ -332,7 +332,7 @@ int shared_queue_join(struct shared_queue *queue, struct queue_member *member, b
     uint16_t udp_port = owns_queue ? queue->udp_port : find_udp_port(queue);
     if (udp_port != 0) {
         ASSERT(*place_of(queue, udp_port) == NULL);
-        member->nic.self = (struct nic_address){queue->ipv4, udp_port};
+        member->nic.self = (struct nic_address){IP_V4(queue->ipv4), udp_port};
         *place_of(queue, udp_port) = member;
         queue->member_count++;
         dismiss_watcher(queue);

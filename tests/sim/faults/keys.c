@@ -198,7 +198,7 @@ static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t fra
     if (frame != NULL) {
         frames[0] = (struct nic_frame){.data = frame->data,
                                        .bytes = frame->bytes,
-                                       .from = {link_address(frame->from).ipv4, frame->from_port}};
+                                       .from = {link_address(frame->from).ip, frame->from_port}};
     }
     return frame != NULL;
 }

@@ -90,8 +90,7 @@ void stray_node_format(struct sim *sim)
 struct nic_address stray_node_address(const struct sim *sim)
 {
     const struct sim_stray_node *stray = &sim->stray;
-    return (struct nic_address){link_address(stray->number).ipv4,
-                                stray->listed_ports[stray->number]};
+    return (struct nic_address){link_address(stray->number).ip, stray->listed_ports[stray->number]};
 }
 
 bool stray_node_is_at(const struct sim *sim, struct nic_address address)

@@ -134,10 +134,8 @@ static void answer_members(struct model_nodes *nodes, const struct model_request
     }
     struct wire_member members[MODEL_NODES];
     for (uint8_t node = 1; node <= MODEL_NODES; node++) {
-        members[node - 1] = (struct wire_member){.store = member_store(nodes, node),
-                                                 .ipv4 = address_of(nodes, node).ipv4,
-                                                 .port = address_of(nodes, node).port,
-                                                 .id = node};
+        members[node - 1] = (struct wire_member){
+            .store = member_store(nodes, node), .address = address_of(nodes, node), .id = node};
     }
     reply.members_reply = (struct wire_members_reply){
         .index = 1,

@@ -67,20 +67,18 @@ void send_frame(uint8_t node, uint8_t host, struct wire_frame frame)
 
 void send_reply(uint8_t node, uint8_t host)
 {
-    struct wire_member members[HOSTS + 1]; /* The address follows them. */
+    struct wire_member members[HOSTS];
+    uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
     struct wire_frame frame = {.header = {.kind = WIRE_MEMBERS_REPLY, .token = tokens[host]},
-                               .payload = (const uint8_t *)members,
                                .members_reply = list};
     for (uint8_t id = 1; id <= HOSTS; id++) {
         const struct nic_address at = nic_of(hosts[id])->self;
         if ((list.voters >> id & 1) != 0) {
-            members[frame.members_reply.count++] = (struct wire_member){
-                .store = stores[id], .ipv4 = at.ipv4, .port = at.port, .id = id};
-            frame.payload_bytes += (uint32_t)sizeof members[0];
+            members[frame.members_reply.count++] =
+                (struct wire_member){.store = stores[id], .address = at, .id = id};
         }
     }
-    memcpy(&members[frame.members_reply.count], logged, strlen(logged));
-    frame.payload_bytes += (uint32_t)strlen(logged);
+    wire_members_write(&frame, members, logged, false, payload);
     send_frame(node, host, frame);
 }
 

@@ -86,7 +86,7 @@ static struct client_config make_config(void)
     };
     for (uint32_t i = 0; i < NODE_COUNT; i++) {
         config.nodes[i].id = (uint8_t)(i + 1);
-        config.nodes[i].address = (struct nic_address){0x0a000001 + i, 7000};
+        config.nodes[i].address = (struct nic_address){IP_V4(0x0a000001 + i), 7000};
     }
     return config;
 }
@@ -121,7 +121,7 @@ static struct wire_frame sent(struct fixture *f, uint32_t number)
     assert_true(number < f->end.sent_count);
     assert_int_equal(
         wire_decode(&self, f->end.sent[number], f->end.sent_bytes[number], &frame, &counters), 0);
-    assert_int_equal(f->end.sent_to[number].ipv4, 0x0a000000 + to);
+    assert_int_equal(ip_to_v4(f->end.sent_to[number].ip), 0x0a000000 + to);
     return frame;
 }
 

@@ -20,7 +20,7 @@ static void documented_example_is_accepted(void **state)
         char data[32];
         snprintf(data, sizeof data, "/etc/thole/n%u", i + 1);
         assert_int_equal(config.nodes[i].id, i + 1);
-        assert_int_equal(config.nodes[i].address.ipv4, 0x7f000001);
+        assert_int_equal(ip_to_v4(config.nodes[i].address.ip), 0x7f000001);
         assert_int_equal(config.nodes[i].address.port, 7001 + i);
         assert_string_equal(config.nodes[i].data, data);
         assert_string_equal(config.nodes[i].spec, "udp");
@@ -63,7 +63,7 @@ static void every_key_is_read(void **state)
     assert_int_equal(config.cluster, 0xabcdef);
     assert_int_equal(config.nodes[0].id, 2); /* In their order. */
     assert_int_equal(config.nodes[1].id, 63);
-    assert_int_equal(config.nodes[1].address.ipv4, 0x0a010203);
+    assert_int_equal(ip_to_v4(config.nodes[1].address.ip), 0x0a010203);
     assert_int_equal(config.nodes[1].address.port, 65535);
     assert_string_equal(config.nodes[0].spec, "af_packet:veth0");
     assert_string_equal(config.nodes[1].spec, "af_xdp:veth1,q=2");
@@ -602,7 +602,8 @@ static void local_configuration_is_valid(void **state)
         assert_string_equal(config.nodes[count - 1].spec, "ring");
         assert_int_equal(config.nodes[count - 1].id, count);
         for (uint32_t i = 1; i < count; i++) {
-            assert_int_not_equal(config.nodes[i].address.ipv4, config.nodes[i - 1].address.ipv4);
+            assert_int_not_equal(ip_to_v4(config.nodes[i].address.ip),
+                                 ip_to_v4(config.nodes[i - 1].address.ip));
         }
         assert_true(config.heartbeat_ns * 10 <= config.election_min_ns);
     }

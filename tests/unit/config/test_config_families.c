@@ -83,7 +83,7 @@ static void multicast_address_keeps_only_its_own_node_from_serving(void **state)
         assert_int_equal(parse("[node 2]\naddress = ", "10.0.0.1:1", addresses[i]), 0);
         assert_int_equal(config_host_resolve_all(&config, "c.ini", search, &fault), 0);
         assert_int_equal(config_host_check_self(&config, &config.nodes[0], &fault), 0);
-        assert_int_equal(config.nodes[1].address.ipv4, 0); /* It would pass for an alias. */
+        assert_int_equal(ip_to_v4(config.nodes[1].address.ip), 0);
         assert_int_equal(config_host_check_self(&config, &config.nodes[1], &fault), -EDESTADDRREQ);
         assert_int_equal(fault.code, FAULT_ENVIRONMENT);
         assert_non_null(strstr(fault.text, "multicast or broadcast"));
@@ -121,19 +121,19 @@ static uint32_t ipv6_lookup_count;
 
 /* The first letter of a name says what it has: 4, 6, both, or none. With `t` no server answers.
  * `l` is like localhost, and `d` has IPv6 and the loopback address that Debian gives a machine. */
-static int resolve_by_letter(const char *host, uint32_t known, uint32_t *ipv4)
+static int resolve_by_letter(const char *host, struct ip_address known, struct ip_address *ip)
 {
-    bool is_ipv6 = ipv6_is_alias(known);
+    bool is_ipv6 = ip_is_v6(known);
     ipv6_lookup_count += is_ipv6;
     if (host[0] == 'l' || (host[0] == 'd' && !is_ipv6)) {
-        *ipv4 = is_ipv6 ? IPV6_LOOPBACK : 0x7f000101;
+        *ip = is_ipv6 ? IP_V6_LOOPBACK : ip_from_v4(0x7f000101);
         return 0;
     }
     if (host[0] != 'b' && host[0] != 'd' && host[0] != (is_ipv6 ? '6' : '4')) {
         return host[0] == 't' ? EAI_AGAIN : EAI_NONAME;
     }
     uint32_t number = (uint32_t)host[2];
-    *ipv4 = is_ipv6 ? ipv6_name((struct ipv6){{0xfd, number}}) : 0x0a000000 + number;
+    *ip = is_ipv6 ? ip_from_v6((struct ipv6){{0xfd, number}}) : ip_from_v4(0x0a000000 + number);
     return 0;
 }
 
@@ -177,9 +177,7 @@ static void host_names_get_one_family(void **state)
         assert_int_equal(config_host_resolve_all(&config, "c.ini", search, &fault), 0);
         for (uint32_t k = 0; k < 3; k++) {
             const struct config_node *node = &config.nodes[k];
-            found[k] = *(node->address.port == 0             ? "-"
-                         : ipv6_is_alias(node->address.ipv4) ? "6"
-                                                             : "4");
+            found[k] = *(node->address.port == 0 ? "-" : ip_is_v6(node->address.ip) ? "6" : "4");
             assert_int_equal(node->host_error != 0, node->address.port == 0);
         }
         assert_string_equal(found, rows[i].found);

@@ -12,14 +12,14 @@
 
 /* The resolver of these tests. It knows db1.example and db2. */
 static uint32_t resolve_count;
-static int resolve_some(const char *host, uint32_t known, uint32_t *ipv4)
+static int resolve_some(const char *host, struct ip_address known, struct ip_address *ip)
 {
-    assert_true(known == HOST_ANY_IPV4);
+    assert_true(ip_equal(known, HOST_ANY_IPV4));
     resolve_count++;
-    *ipv4 = strcmp(host, "db1.example") == 0 ? 0x0a000001
-            : strcmp(host, "db2") == 0       ? 0x0a000002
-                                             : 0;
-    return *ipv4 == 0 ? -2 : 0;
+    *ip = ip_from_v4(strcmp(host, "db1.example") == 0 ? 0x0a000001
+                     : strcmp(host, "db2") == 0       ? 0x0a000002
+                                                      : 0);
+    return ip_is_set(*ip) ? 0 : -2;
 }
 
 static const struct host_search in_turn = {resolve_some, config_hosts_in_turn};
@@ -38,9 +38,9 @@ static void hosts_are_resolved_after_parsing(void **state)
     resolve_count = 0;
     assert_int_equal(config_host_resolve_all(&config, "c.ini", in_turn, &fault), 0);
     assert_int_equal(resolve_count, 2);
-    assert_int_equal(config.nodes[0].address.ipv4, 0x0a000001);
+    assert_int_equal(ip_to_v4(config.nodes[0].address.ip), 0x0a000001);
     assert_int_equal(config.nodes[0].address.port, 7001);
-    assert_int_equal(config.nodes[1].address.ipv4, 0x0a000002);
+    assert_int_equal(ip_to_v4(config.nodes[1].address.ip), 0x0a000002);
 }
 
 static void host_that_is_not_found_does_not_affect_others(void **state)
@@ -51,7 +51,7 @@ static void host_that_is_not_found_does_not_affect_others(void **state)
     assert_int_equal(config_host_resolve_all(&config, "c.ini", in_turn, &fault), 0);
     assert_int_equal(config.nodes[1].address.port, 7001);
     assert_int_equal(config.nodes[2].address.port, 0);
-    assert_int_equal(config.nodes[2].address.ipv4, 0);
+    assert_int_equal(ip_to_v4(config.nodes[2].address.ip), 0);
     assert_int_equal(config_host_check_self(&config, &config.nodes[0], &fault), 0);
     assert_int_equal(config_host_check_self(&config, &config.nodes[2], &fault), -EDESTADDRREQ);
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
@@ -60,11 +60,11 @@ static void host_that_is_not_found_does_not_affect_others(void **state)
 
 static pthread_barrier_t both_lookups;
 
-static int resolve_together(const char *host, uint32_t known, uint32_t *ipv4)
+static int resolve_together(const char *host, struct ip_address known, struct ip_address *ip)
 {
     (void)known;
     (void)pthread_barrier_wait(&both_lookups);
-    *ipv4 = 0x0a000002;
+    *ip = ip_from_v4(0x0a000002);
     return strcmp(host, "db2") == 0 ? 0 : -2;
 }
 
@@ -86,11 +86,12 @@ static void own_host_on_loopback_is_refused_if_peers_are_remote(void **state)
     struct fault fault = {0};
     struct config config = parse(HOSTS);
     assert_int_equal(config_host_resolve_all(&config, "c.ini", in_turn, &fault), 0);
-    config.nodes[0].address.ipv4 = 0x7f000101; /* Debian's installer writes this to /etc/hosts. */
+    config.nodes[0].address.ip =
+        ip_from_v4(0x7f000101); /* Debian's installer writes this to /etc/hosts. */
     assert_int_equal(config_host_check_self(&config, &config.nodes[0], &fault), -EHOSTUNREACH);
     assert_non_null(strstr(fault.text, "db1.example, line 4 of the configuration, has the address "
                                        "127.0.1.1"));
-    config.nodes[1].address.ipv4 = 0x7f000102;
+    config.nodes[1].address.ip = ip_from_v4(0x7f000102);
     assert_int_equal(config_host_check_self(&config, &config.nodes[0], &fault), 0);
 }
 

@@ -85,7 +85,7 @@ static void silent_name_server_is_no_result_and_is_asked_again(void **state)
 
     atomic_store(&is_server_down, false);
     assert_int_equal(wait_for_result(1, "late.test:7001", &address), HOST_WATCH_FOUND);
-    assert_true(nic_address_equal(address, (struct nic_address){FOUND_IPV4, 7001}));
+    assert_true(nic_address_equal(address, (struct nic_address){IP_V4(FOUND_IPV4), 7001}));
 
     /* Another name does not inherit the result. */
     assert_int_equal(wait_for_result(2, "late.test:7002", &address), HOST_WATCH_FOUND);

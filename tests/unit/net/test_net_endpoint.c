@@ -17,8 +17,8 @@
 #define RANDOM_RUNS 200000u
 #define SEED        1u
 
-static const struct nic_address self_address = {.ipv4 = 0x0a000001, .port = 7001};
-static const struct nic_address peer_address = {.ipv4 = 0x0a000002, .port = 7002};
+static const struct nic_address self_address = {.ip = IP_V4(0x0a000001), .port = 7001};
+static const struct nic_address peer_address = {.ip = IP_V4(0x0a000002), .port = 7002};
 static const struct mac self_mac = {{0x02, 0, 0, 0, 0, 1}};
 static const struct mac peer_mac = {{0x02, 0, 0, 0, 0, 2}};
 static const struct mac other_mac = {{0x02, 0, 0, 0, 0, 3}};
@@ -74,8 +74,9 @@ static bool knows(const struct mac *expected, uint64_t now_ns)
 static void arp_request_is_answered_and_teaches_its_sender(void **state)
 {
     (void)state;
-    assert_int_equal(request_receive(&peer_mac, peer_address.ipv4, self_address.ipv4, NOW_NS),
-                     ENDPOINT_REPLY);
+    assert_int_equal(
+        request_receive(&peer_mac, ip_to_v4(peer_address.ip), ip_to_v4(self_address.ip), NOW_NS),
+        ENDPOINT_REPLY);
     assert_int_equal(packet_bytes, ETHERNET_PACKET_MIN);
     static const uint8_t expected[42] = {
         2, 0, 0, 0, 0, 2, 2, 0,  0, 0, 0, 1, 8, 6, 0, 1, 8, 0,  6, 4, 0,
@@ -93,8 +94,9 @@ static void arp_request_is_answered_and_teaches_its_sender(void **state)
 static void arp_reply_teaches_its_sender(void **state)
 {
     (void)state;
-    struct arp_packet arp_request = {true, self_mac, self_address.ipv4, peer_address.ipv4};
-    arp_build_reply(packet, &peer_mac, peer_address.ipv4, &arp_request);
+    struct arp_packet arp_request = {true, self_mac, ip_to_v4(self_address.ip),
+                                     ip_to_v4(peer_address.ip)};
+    arp_build_reply(packet, &peer_mac, ip_to_v4(peer_address.ip), &arp_request);
     assert_int_equal(receive(42, NOW_NS), ENDPOINT_DROPPED);
     assert_true(knows(&peer_mac, NOW_NS));
 }
@@ -102,13 +104,14 @@ static void arp_reply_teaches_its_sender(void **state)
 static void arp_for_other_hosts_only_refreshes_known_neighbours(void **state)
 {
     (void)state;
-    assert_int_equal(request_receive(&peer_mac, peer_address.ipv4, 0x0a000009, NOW_NS),
+    assert_int_equal(request_receive(&peer_mac, ip_to_v4(peer_address.ip), 0x0a000009, NOW_NS),
                      ENDPOINT_DROPPED);
     assert_false(knows(&peer_mac, NOW_NS));
     assert_int_equal(frame_receive(&peer_mac, NOW_NS), ENDPOINT_FRAME);
     /* An announcement: the peer has another MAC address now. */
-    assert_int_equal(request_receive(&other_mac, peer_address.ipv4, peer_address.ipv4, NOW_NS),
-                     ENDPOINT_DROPPED);
+    assert_int_equal(
+        request_receive(&other_mac, ip_to_v4(peer_address.ip), ip_to_v4(peer_address.ip), NOW_NS),
+        ENDPOINT_DROPPED);
     assert_true(knows(&other_mac, NOW_NS));
     assert_int_equal(counters.neighbours_moved, 1);
 }
@@ -116,7 +119,8 @@ static void arp_for_other_hosts_only_refreshes_known_neighbours(void **state)
 static void arp_probe_is_answered_and_teaches_nothing(void **state)
 {
     (void)state;
-    assert_int_equal(request_receive(&peer_mac, 0, self_address.ipv4, NOW_NS), ENDPOINT_REPLY);
+    assert_int_equal(request_receive(&peer_mac, 0, ip_to_v4(self_address.ip), NOW_NS),
+                     ENDPOINT_REPLY);
     assert_false(knows(&peer_mac, NOW_NS));
     assert_int_equal(counters.rx_arp_conflicts, 0);
 }
@@ -124,19 +128,21 @@ static void arp_probe_is_answered_and_teaches_nothing(void **state)
 static void address_conflict_is_counted_and_teaches_nothing(void **state)
 {
     (void)state;
-    assert_int_equal(request_receive(&other_mac, self_address.ipv4, peer_address.ipv4, NOW_NS),
-                     ENDPOINT_DROPPED);
-    assert_int_equal(request_receive(&other_mac, self_address.ipv4, self_address.ipv4, NOW_NS),
-                     ENDPOINT_DROPPED);
+    assert_int_equal(
+        request_receive(&other_mac, ip_to_v4(self_address.ip), ip_to_v4(peer_address.ip), NOW_NS),
+        ENDPOINT_DROPPED);
+    assert_int_equal(
+        request_receive(&other_mac, ip_to_v4(self_address.ip), ip_to_v4(self_address.ip), NOW_NS),
+        ENDPOINT_DROPPED);
     assert_int_equal(counters.rx_arp_conflicts, 2);
 }
 
 static void looped_back_arp_is_no_conflict(void **state)
 {
     (void)state;
-    endpoint_request(&endpoint, 0, self_address.ipv4, packet);
+    endpoint_request(&endpoint, 0, ip_to_v4(self_address.ip), packet);
     assert_int_equal(receive(ETHERNET_PACKET_MIN, NOW_NS), ENDPOINT_DROPPED);
-    endpoint_request(&endpoint, self_address.ipv4, self_address.ipv4, packet);
+    endpoint_request(&endpoint, ip_to_v4(self_address.ip), ip_to_v4(self_address.ip), packet);
     assert_int_equal(receive(ETHERNET_PACKET_MIN, NOW_NS), ENDPOINT_DROPPED);
     assert_int_equal(counters.rx_arp_conflicts, 0);
     assert_int_equal(counters.rx_not_mine, 2);
@@ -148,18 +154,18 @@ static void invalid_arp_is_counted(void **state)
     static const uint8_t wrong[] = {14, 15, 16,
                                     18, 19, 20}; /* Offsets of bytes with a fixed value. */
     for (uint32_t i = 0; i < sizeof(wrong); i++) {
-        arp_build_request(packet, &peer_mac, peer_address.ipv4, self_address.ipv4);
+        arp_build_request(packet, &peer_mac, ip_to_v4(peer_address.ip), ip_to_v4(self_address.ip));
         packet[wrong[i]] ^= 0x40;
         assert_int_equal(receive(ETHERNET_PACKET_MIN, NOW_NS), ENDPOINT_DROPPED);
         assert_int_equal(counters.rx_arp_bad, i + 1);
     }
     for (uint32_t bytes = ETHERNET_BYTES; bytes < 42; bytes++) {
         uint64_t bad = counters.rx_arp_bad;
-        arp_build_request(packet, &peer_mac, peer_address.ipv4, self_address.ipv4);
+        arp_build_request(packet, &peer_mac, ip_to_v4(peer_address.ip), ip_to_v4(self_address.ip));
         assert_int_equal(receive(bytes, NOW_NS), ENDPOINT_DROPPED);
         assert_int_equal(counters.rx_arp_bad, bad + 1);
     }
-    arp_build_request(packet, &peer_mac, peer_address.ipv4, self_address.ipv4);
+    arp_build_request(packet, &peer_mac, ip_to_v4(peer_address.ip), ip_to_v4(self_address.ip));
     packet[22] |= 1; /* The sender is a group address. */
     assert_int_equal(receive(ETHERNET_PACKET_MIN, NOW_NS), ENDPOINT_DROPPED);
     assert_int_equal(counters.rx_arp, 0);
@@ -203,11 +209,11 @@ static void unknown_neighbour_is_requested_at_a_bounded_rate(void **state)
     uint32_t requests = 0;
     for (uint64_t now_ns = NOW_NS; now_ns < NOW_NS + 10 * NEIGHBOUR_REQUEST_NS; now_ns += 1000000) {
         assert_false(endpoint_route(&endpoint, peer_address, now_ns, &mac, &request));
-        requests += request == peer_address.ipv4;
+        requests += request == ip_to_v4(peer_address.ip);
     }
     assert_int_equal(requests, 10);
     assert_int_equal(counters.tx_unresolved, 10 * NEIGHBOUR_REQUEST_NS / 1000000);
-    endpoint_request(&endpoint, self_address.ipv4, peer_address.ipv4, packet);
+    endpoint_request(&endpoint, ip_to_v4(self_address.ip), ip_to_v4(peer_address.ip), packet);
     assert_memory_equal(packet, mac_broadcast.bytes, MAC_BYTES);
     assert_int_equal(packet[41], 2);
 }
@@ -221,7 +227,7 @@ static void ageing_neighbour_is_requested_again_and_then_expires(void **state)
     assert_true(endpoint_route(&endpoint, peer_address, NOW_NS + FRESH_NS - 1, &mac, &request));
     assert_int_equal(request, 0);
     assert_true(endpoint_route(&endpoint, peer_address, NOW_NS + FRESH_NS, &mac, &request));
-    assert_int_equal(request, peer_address.ipv4);
+    assert_int_equal(request, ip_to_v4(peer_address.ip));
     assert_true(endpoint_route(&endpoint, peer_address, NOW_NS + FRESH_NS + 1, &mac, &request));
     assert_int_equal(request, 0);
     assert_true(knows(&peer_mac, NOW_NS + 2 * FRESH_NS - 1));
@@ -237,28 +243,31 @@ static void zero_and_own_address_have_no_route(void **state)
     uint32_t request = 1;
     assert_false(endpoint_route(&endpoint, self_address, NOW_NS, &mac, &request));
     assert_int_equal(request, 0);
-    assert_false(endpoint_route(&endpoint, (struct nic_address){0, 1}, NOW_NS, &mac, &request));
+    assert_false(
+        endpoint_route(&endpoint, (struct nic_address){IP_V4(0), 1}, NOW_NS, &mac, &request));
     assert_int_equal(request, 0);
-    assert_int_equal(counters.tx_unknown, 2);
+    assert_false(
+        endpoint_route(&endpoint, (struct nic_address){IP_V6_LOOPBACK, 1}, NOW_NS, &mac, &request));
+    assert_int_equal(counters.tx_unknown, 3);
 }
 
 static void other_subnets_are_reached_through_the_gateway(void **state)
 {
     (void)state;
-    const uint32_t gateway = self_address.ipv4 ^ 0xfe;
-    const struct nic_address away = {self_address.ipv4 ^ 0x100, 7001};
+    const uint32_t gateway = ip_to_v4(self_address.ip) ^ 0xfe;
+    const struct nic_address away = {IP_V4(ip_to_v4(self_address.ip) ^ 0x100), 7001};
     endpoint.gateway = (struct endpoint_gateway){.ipv4 = gateway, .mask = 0xffffff00};
     struct mac mac;
     uint32_t request = 0;
     assert_false(endpoint_route(&endpoint, away, NOW_NS, &mac, &request));
     assert_int_equal(request, gateway);
-    (void)request_receive(&other_mac, gateway, self_address.ipv4, NOW_NS);
+    (void)request_receive(&other_mac, gateway, ip_to_v4(self_address.ip), NOW_NS);
     assert_true(endpoint_route(&endpoint, away, NOW_NS, &mac, &request));
     assert_int_equal(request, 0);
     assert_true(mac_equal(&mac, &other_mac));
     /* A host of the own subnet needs no gateway. */
     assert_false(endpoint_route(&endpoint, peer_address, NOW_NS, &mac, &request));
-    assert_int_equal(request, peer_address.ipv4);
+    assert_int_equal(request, ip_to_v4(peer_address.ip));
 }
 
 static void full_table_keeps_active_neighbours(void **state)
@@ -269,7 +278,7 @@ static void full_table_keeps_active_neighbours(void **state)
         if (i % 64 == 0) { /* A peer's heartbeat among many other senders. */
             assert_int_equal(frame_receive(&peer_mac, now_ns), ENDPOINT_FRAME);
         }
-        (void)request_receive(&other_mac, 0x0a800000 + i, self_address.ipv4, now_ns);
+        (void)request_receive(&other_mac, 0x0a800000 + i, ip_to_v4(self_address.ip), now_ns);
         assert_true(knows(&peer_mac, now_ns));
     }
     assert_true(counters.neighbours_evicted > 0);
@@ -279,14 +288,14 @@ static void lookup_evicts_no_neighbour(void **state)
 {
     (void)state;
     for (uint32_t i = 0; i < 50 * NEIGHBOURS_MAX; i++) {
-        (void)request_receive(&other_mac, 0x0a800000 + i, self_address.ipv4, NOW_NS);
+        (void)request_receive(&other_mac, 0x0a800000 + i, ip_to_v4(self_address.ip), NOW_NS);
     }
     uint64_t evicted = counters.neighbours_evicted;
     struct mac mac;
     uint32_t request;
     uint32_t known = 0;
     for (uint32_t i = 0; i < 1000; i++) {
-        struct nic_address to = {0x0b000000 + i, 1};
+        struct nic_address to = {IP_V4(0x0b000000 + i), 1};
         assert_false(endpoint_route(&endpoint, to, NOW_NS, &mac, &request));
     }
     for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++) {
@@ -300,7 +309,7 @@ static void static_neighbour_needs_no_arp_and_never_expires(void **state)
 {
     (void)state;
     static struct neighbour_list statics = {.count = 1};
-    statics.entries[0] = (struct neighbour_address){peer_address.ipv4, peer_mac};
+    statics.entries[0] = (struct neighbour_address){ip_to_v4(peer_address.ip), peer_mac};
     endpoint.statics = &statics;
     struct mac mac;
     uint32_t request;
@@ -318,7 +327,7 @@ static uint32_t route_through_peer(const void *routes, uint32_t ipv4)
 {
     (void)routes;
     (void)ipv4;
-    return peer_address.ipv4;
+    return ip_to_v4(peer_address.ip);
 }
 
 /* Many clients send from `other_mac`, and each reply must go to `expected`. Returns the number of
@@ -328,7 +337,7 @@ static uint32_t serve_routed_clients(const struct mac *expected)
     endpoint.gateway = (struct endpoint_gateway){ENDPOINT_BY_ROUTES, .find = route_through_peer};
     uint32_t request_count = 0;
     for (uint32_t i = 1; i <= 8 * NEIGHBOURS_MAX; i++) {
-        const struct headers_end client = {other_mac, {0x0b000000 + i, 1}};
+        const struct headers_end client = {other_mac, {IP_V4(0x0b000000 + i), 1}};
         struct mac mac;
         uint32_t request;
         headers_build(packet, &client, &endpoint.self, 100);
@@ -343,7 +352,7 @@ static uint32_t serve_routed_clients(const struct mac *expected)
 static void routed_clients_do_not_evict_their_router(void **state)
 {
     (void)state;
-    (void)request_receive(&peer_mac, peer_address.ipv4, self_address.ipv4, NOW_NS);
+    (void)request_receive(&peer_mac, ip_to_v4(peer_address.ip), ip_to_v4(self_address.ip), NOW_NS);
     assert_int_equal(serve_routed_clients(&peer_mac), 0);
 }
 
@@ -471,7 +480,8 @@ static void replies_are_limited_for_each_kind_of_request(void **state)
 {
     (void)state;
     for (uint32_t i = 0; i < 2 * ENDPOINT_ANSWERS_MAX; i++) {
-        assert_int_equal(request_receive(&peer_mac, peer_address.ipv4, self_address.ipv4, NOW_NS),
+        assert_int_equal(request_receive(&peer_mac, ip_to_v4(peer_address.ip),
+                                         ip_to_v4(self_address.ip), NOW_NS),
                          i < ENDPOINT_ANSWERS_MAX ? ENDPOINT_REPLY : ENDPOINT_DROPPED);
     }
     assert_int_equal(counters.rx_unanswered, ENDPOINT_ANSWERS_MAX);
@@ -482,8 +492,9 @@ static void replies_are_limited_for_each_kind_of_request(void **state)
     }
     assert_int_equal(counters.rx_unanswered, 2 * ENDPOINT_ANSWERS_MAX);
     uint64_t later_ns = NOW_NS + ENDPOINT_ANSWERS_NS;
-    assert_int_equal(request_receive(&peer_mac, peer_address.ipv4, self_address.ipv4, later_ns),
-                     ENDPOINT_REPLY);
+    assert_int_equal(
+        request_receive(&peer_mac, ip_to_v4(peer_address.ip), ip_to_v4(self_address.ip), later_ns),
+        ENDPOINT_REPLY);
     echo_build(ECHO_BYTES);
     assert_int_equal(receive(ECHO_BYTES, later_ns), ENDPOINT_REPLY);
 }
@@ -502,7 +513,8 @@ static void random_packets_stay_within_their_buffer(void **state)
         if (run % 3 == 0) {
             echo_build(bytes <= HEADERS_BYTES ? HEADERS_BYTES + 1 : bytes);
         } else if (run % 3 == 1) {
-            arp_build_request(packet, &peer_mac, peer_address.ipv4, self_address.ipv4);
+            arp_build_request(packet, &peer_mac, ip_to_v4(peer_address.ip),
+                              ip_to_v4(self_address.ip));
         } else {
             (void)frame_receive(&peer_mac, NOW_NS + run);
         }

@@ -19,8 +19,8 @@
 #define BYTES_MIN   96u
 #define OPTMEM_MAX  20480u /* In the kernel of Debian 12. */
 
-static const struct nic_address self_address = {.ipv4 = 0x0a000001, .port = 7001};
-static const struct nic_address peer_address = {.ipv4 = 0x0a000002, .port = 7002};
+static const struct nic_address self_address = {.ip = IP_V4(0x0a000001), .port = 7001};
+static const struct nic_address peer_address = {.ip = IP_V4(0x0a000002), .port = 7002};
 static const struct mac self_mac = {{0x02, 0, 0, 0, 0, 1}};
 static const struct mac peer_mac = {{0x02, 0, 0, 0, 0, 2}};
 static const struct nic_accept accept_words = {
@@ -101,7 +101,7 @@ static uint32_t packet_make(struct prng *prng, uint8_t *packet)
     uint32_t bytes = HEADERS_BYTES + payload_bytes;
     memset(packet, 0, ROOM);
     if (prng_below(prng, 8) == 0) {
-        arp_build_request(packet, &peer_mac, peer_address.ipv4, self_address.ipv4);
+        arp_build_request(packet, &peer_mac, ip_to_v4(peer_address.ip), ip_to_v4(self_address.ip));
         bytes = ETHERNET_PACKET_MIN;
     } else {
         headers_build(packet, &peer, &self, payload_bytes);
@@ -133,7 +133,7 @@ static void packet_filter_drops_only_what_the_endpoint_drops(void **state)
     endpoint_init(&endpoint, &self, 0, &counters);
     endpoint.accept = accept_words;
     /* The endpoint's port is the last of as many as a filter holds. */
-    filter_packets(&filter, self_address.ipv4);
+    filter_packets(&filter, ip_to_v4(self_address.ip));
     for (uint32_t i = PORT_QUEUES_MAX; i-- > 0;) {
         filter_packets_add(&filter, (uint16_t)(self_address.port + 100 * i), &accept_words);
     }
@@ -158,7 +158,7 @@ static void filter_of_the_most_groups_fits_the_default_memory_of_a_socket(void *
     (void)state;
     struct filter filter;
     struct nic_accept accept = accept_words;
-    filter_packets(&filter, self_address.ipv4);
+    filter_packets(&filter, ip_to_v4(self_address.ip));
     for (uint32_t i = 0; i < PORT_QUEUES_MAX; i++) {
         accept.words[2].bytes[0] = (uint8_t)(0x80 + i); /* A high bit costs another instruction. */
         filter_packets_add(&filter, (uint16_t)(self_address.port + 100 * i), &accept);

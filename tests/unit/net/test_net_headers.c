@@ -9,12 +9,12 @@
 #define PAYLOAD_BYTES 100u
 #define PACKET_BYTES  (HEADERS_BYTES + PAYLOAD_BYTES)
 
-static const struct nic_address sender_address = {.ipv4 = 0x0a000001, .port = 7001};
-static const struct nic_address receiver_address = {.ipv4 = 0x0a000002, .port = 7002};
+static const struct nic_address sender_address = {.ip = IP_V4(0x0a000001), .port = 7001};
+static const struct nic_address receiver_address = {.ip = IP_V4(0x0a000002), .port = 7002};
 
 static struct headers_end end_at(struct nic_address address)
 {
-    return (struct headers_end){.mac = mac_from_ipv4(address.ipv4), .address = address};
+    return (struct headers_end){.mac = mac_from_ipv4(ip_to_v4(address.ip)), .address = address};
 }
 
 static void packet_build(uint8_t *packet, uint32_t payload_bytes)

@@ -74,7 +74,7 @@ static void attempt(struct lifeline_connector *connector)
 
 static void connect_from(struct lifeline_connector *connector, uint32_t ipv4)
 {
-    connector_init(connector, ipv4);
+    connector_init(connector, ip_from_v4(ipv4));
     connector_follow(connector, listener.address, GREETING);
     attempt(connector);
     assert_true(connector->is_greeted);
@@ -85,12 +85,12 @@ static int open_both(void **state)
 {
     (void)state;
     struct sockaddr_in bound = {0};
-    listener_open(&listener, (struct nic_address){.ipv4 = INADDR_LOOPBACK + 200}, GREETING);
+    listener_open(&listener, (struct nic_address){.ip = IP_V4(INADDR_LOOPBACK + 200)}, GREETING);
     listener_renew(&listener, true);
     assert_int_equal(
         getsockname(listener.fd, (struct sockaddr *)&bound, &(socklen_t){sizeof bound}), 0);
     listener.address.port = ntohs(bound.sin_port);
-    listener.members[0] = MEMBER_IPV4;
+    listener.members[0] = ip_from_v4(MEMBER_IPV4);
     connect_from(&follower, MEMBER_IPV4);
     return 0;
 }
@@ -182,14 +182,14 @@ static void other_hosts_neither_displace_a_member_nor_keep_it_out(void **state)
     (void)state;
     struct lifeline_connector crowd[CROWD];
     const uint32_t late_member = 2 * LISTENER_CONNECTIONS_MAX - 4;
-    listener.members[1] = MEMBER_IPV4 + 1 + late_member;
+    listener.members[1] = ip_from_v4(MEMBER_IPV4 + 1 + late_member);
     for (uint32_t i = 0; i < CROWD; i++) {
         connect_from(&crowd[i], MEMBER_IPV4 + 1 + i);
     }
     uint32_t members = 0;
     for (uint32_t i = 0; i < LISTENER_CONNECTIONS_MAX; i++) {
-        uint32_t ipv4 = listener.connections[i].ipv4;
-        members += ipv4 == listener.members[0] || ipv4 == listener.members[1];
+        const struct ip_address ip = listener.connections[i].ip;
+        members += ip_equal(ip, listener.members[0]) || ip_equal(ip, listener.members[1]);
     }
     assert_int_equal(members, 2);
     assert_false(step(&crowd[0]));
@@ -265,7 +265,7 @@ static void listener_takes_a_port_that_was_only_the_source_of_a_connection(void 
     struct nic_address address = listener.address;
     const struct nic_address from = address;
     listener_close(&listener);
-    address.ipv4++;
+    address.ip = ip_from_v4(ip_to_v4(address.ip) + 1);
     int neighbour = serve(address); /* The same port, at another address. */
     int source = socket(AF_INET, SOCK_STREAM, 0);
     tcp_set(source, SOL_SOCKET, SO_REUSEADDR, 1);

@@ -17,7 +17,7 @@
 #define NAMED_NAME     "db2.test:7000"
 #define MOVING_ADDRESS "10.0.9.9:7000"
 
-static const struct nic_address elsewhere = {0x0a000909u, 7000}; /* MOVING_ADDRESS */
+static const struct nic_address elsewhere = {IP_V4(0x0a000909u), 7000}; /* MOVING_ADDRESS */
 
 static struct nic_address listed_address(const struct world *w, uint8_t node)
 {
@@ -84,16 +84,16 @@ static void names_stay_before_their_lookup_and_if_they_resolve_to_the_file(void 
 static void file_wins_if_the_name_of_the_leader_resolves_to_another_address(void **state)
 {
     struct world *w = *state;
-    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){0x0a000901u, 7000});
+    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){IP_V4(0x0a000901u), 7000});
     check_log(w, "", NAMED_NAME, "");
-    replica_resolve_member(leader_of(w), NAMED, (struct nic_address){0x0a000902u, 7000});
+    replica_resolve_member(leader_of(w), NAMED, (struct nic_address){IP_V4(0x0a000902u), 7000});
     check_log(w, "", "", "");
 }
 
 static void file_that_is_newer_replaces_a_name_that_is_not_found(void **state)
 {
     struct world *w = *state;
-    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){0x0a000901u, 7000});
+    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){IP_V4(0x0a000901u), 7000});
     replica_member_not_found(leader_of(w), NAMED);
     check_log(w, "", "", "");
 }
@@ -109,7 +109,7 @@ static void failed_lookups_do_not_let_an_outdated_file_undo_moves(void **state)
 static void loopback_address_of_the_own_name_changes_nothing(void **state)
 {
     struct world *w = *state;
-    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){0x7f000101u, 7000});
+    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){IP_V4(0x7f000101u), 7000});
     check_log(w, LEADER_NAME, NAMED_NAME, MOVING_ADDRESS);
 }
 
@@ -169,7 +169,7 @@ static struct nic_address move_behind_the_file(struct world *w)
     w->net.ports[MOVING - 1].nic.self = elsewhere;
     world_restart_one(w, MOVING - 1);
     world_run_by(w, STEPS, STEP_NS);
-    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){0x0a000901u, 7000});
+    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){IP_V4(0x0a000901u), 7000});
     check_log(w, "", NAMED_NAME, MOVING_ADDRESS);
     return old;
 }

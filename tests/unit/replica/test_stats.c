@@ -8,7 +8,7 @@
 
 #define LONGEST_SET (UINT64_MAX << (64 - NODES_MAX))
 
-static const struct nic_address longest_address = {0xc0a8c8c8, 65535};
+static const struct nic_address longest_address = {IP_V4(0xc0a8c8c8), 65535};
 static struct replica_host host;
 static struct report sent;
 static struct report report;

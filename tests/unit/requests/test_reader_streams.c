@@ -121,8 +121,9 @@ static void proof_holds_only_for_one_client_at_one_address(void **state)
     const struct nic_address address = f->net.ports[1].nic.self;
     const struct read_client others[] = {
         {stream.incarnation + 1, stream.token, address},
-        {stream.incarnation, stream.token, {address.ipv4 + 1, address.port}},
-        {stream.incarnation, stream.token, {address.ipv4, (uint16_t)(address.port + 1)}},
+        {stream.incarnation, stream.token, {IP_V4(ip_to_v4(address.ip) + 1), address.port}},
+        {stream.incarnation, stream.token, {address.ip, (uint16_t)(address.port + 1)}},
+        {stream.incarnation, stream.token, {{{1, 0, 0, ip_to_v4(address.ip)}}, address.port}},
     };
     for (uint32_t i = 0; i < sizeof others / sizeof others[0]; i++) {
         const struct wire_frame frame = {.header = {.from_incarnation = others[i].incarnation},

@@ -228,7 +228,7 @@ static void a_flood_of_hellos_is_limited_and_delays_no_peer(void **state)
         world.now_ns += 100000;
         for (uint32_t i = 0; i < count; i++) {
             flood[i] = hello;
-            flood[i].from = (struct nic_address){0x0b000000u + burst, (uint16_t)(1 + i)};
+            flood[i].from = (struct nic_address){IP_V4(0x0b000000u + burst), (uint16_t)(1 + i)};
         }
         send_frame(other, node, WIRE_REQUEST);
         flood[count - 1] = take(WIRE_REQUEST);

@@ -292,7 +292,8 @@ static void the_child_of_a_fork_makes_a_channel_of_its_own(void **state)
 /* Whether the kernel leaves the mapping with this address out of core dumps. */
 static struct channel *add_channel(struct seal *seal, uint16_t port, enum suite suite)
 {
-    struct channel *channel = channel_add(seal, (struct nic_address){0x0a000100u, port}, false);
+    struct channel *channel =
+        channel_add(seal, (struct nic_address){IP_V4(0x0a000100u), port}, false);
     channel->suite = suite;
     seal_random(seal, channel->tx_key, sizeof channel->tx_key);
     seal_random(seal, channel->rx_key, sizeof channel->rx_key);

@@ -26,7 +26,7 @@ static void sound(void)
                 .memory_bytes = 20 << 20,
                 .spec_text = "udp",
                 .spec = {.kind = NIC_UDP},
-                .self = {.ipv4 = 0x7f000001, .port = 7001},
+                .self = {.ip = IP_V4(0x7f000001), .port = 7001},
                 .keys = "cluster.keys",
             },
         .host =

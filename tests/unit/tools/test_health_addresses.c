@@ -15,10 +15,11 @@ static void silent_cluster_is_reported_with_the_addresses_asked(void **state)
     w.config.node_count = VOTERS_MAX;
     for (uint32_t i = 0; i < VOTERS_MAX; i++) {
         w.config.nodes[i].id = (uint8_t)(i + 1);
-        w.config.nodes[i].address = (struct nic_address){.ipv4 = 0xc8c8c8c8, .port = 50000};
+        w.config.nodes[i].address = (struct nic_address){.ip = IP_V4(0xc8c8c8c8), .port = 50000};
         w.answers[i].reachable = false;
     }
-    w.config.nodes[VOTERS_MAX - 1].address = (struct nic_address){.ipv4 = 0x7f000001, .port = 7003};
+    w.config.nodes[VOTERS_MAX - 1].address =
+        (struct nic_address){.ip = IP_V4(0x7f000001), .port = 7003};
     judge(&w);
     assert_false(w.health.available);
     assert_true(has_note(&w, "no node answers at 200.200.200.200:50000, "));
@@ -196,7 +197,7 @@ static void node_that_sends_from_an_unexpected_address_is_named_with_it(void **s
     (void)state;
     struct world w = sound();
     w.answers[2] = (struct node_answer){0};
-    report_set_elsewhere(&w.answers[0].report, 3, (struct nic_address){0x7f000001, 7013});
+    report_set_elsewhere(&w.answers[0].report, 3, (struct nic_address){IP_V4(0x7f000001), 7013});
     judge(&w);
     assert_true(w.health.mismatch);
     char line[HEALTH_LINE_BYTES];
@@ -210,7 +211,7 @@ static void node_that_sends_from_an_unexpected_address_is_named_with_it(void **s
 
 static struct nic_address address_of(uint16_t port)
 {
-    return (struct nic_address){.ipv4 = 0x7f000001, .port = port};
+    return (struct nic_address){.ip = IP_V4(0x7f000001), .port = port};
 }
 
 /* Every node has the right address of every node. */

@@ -229,7 +229,7 @@ static void member_that_sends_from_another_address_is_named_with_the_move(void *
     (void)state;
     begin(3, ANSWER_VOTER);
     set_fact(&answers[0], REPORT_peers_unheard, 1u << 3);
-    report_set_elsewhere(&answers[0].report, 3, (struct nic_address){0x0a000001, 1});
+    report_set_elsewhere(&answers[0].report, 3, (struct nic_address){IP_V4(0x0a000001), 1});
     health_judge(&health, &config, answers);
     assert_true(health.mismatch);
     assert_false(health.healthy);

@@ -72,7 +72,8 @@ static void put(uint64_t token, const uint8_t *payload)
         .payload = payload,
         .payload_bytes = sizeof record,
     };
-    outbox_put(&outbox, (struct nic_address){.ipv4 = 1, .port = (uint16_t)(100 + token)}, &frame);
+    outbox_put(&outbox, (struct nic_address){.ip = IP_V4(1), .port = (uint16_t)(100 + token)},
+               &frame);
 }
 
 static void flush_sends_all_frames_together_and_in_order(void **state)

@@ -35,7 +35,7 @@ static void send_frame(const struct wire_frame *frame)
     static const struct nic_ops ops = {.tx_burst = tx_burst};
     static struct nic nic = {.ops = &ops, .frame_bytes_max = FRAME_BYTES_USUAL};
     static struct outbox outbox = {.nic = &nic};
-    outbox_put(&outbox, (struct nic_address){1, 1}, frame);
+    outbox_put(&outbox, (struct nic_address){IP_V4(1), 1}, frame);
     (void)outbox_flush(&outbox);
 }
 
@@ -152,7 +152,7 @@ static void frame_of_another_sender_length_or_place_is_no_successor(void **state
         send_all(kinds[k]);
         struct nic_frame others[] = {frames[2], frames[2], frames[2], frames[2],
                                      frames[2], frames[1], frames[3]};
-        others[0].from.ipv4++;
+        others[0].from.ip.words[3]++;
         others[1].from.port++;
         others[2].role = NIC_ROLE_READER;
         others[3].was_sealed = true;

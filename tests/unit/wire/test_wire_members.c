@@ -80,7 +80,7 @@ static void members_has_its_layout_and_checks(void **state)
 static void begin_members_reply(void)
 {
     static struct {
-        struct wire_member members[3];
+        struct member_layout members[3];
         char text[MEMBER_ADDRESS_BYTES];
     } payload = {.members = {{101, 0x0a000001, 7000, 1, 1, 11, 12},
                              {102, 0x0a000002, 7000, 2, 0, 0, 0},
@@ -142,7 +142,7 @@ static void members_reply_with_a_bad_field_is_dropped(void **state)
     };
     begin_members_reply();
     assert_dropped(bad, sizeof bad / sizeof bad[0]);
-    frame.payload_bytes = 3 * sizeof(struct wire_member) + MEMBER_ADDRESS_BYTES - 1;
+    frame.payload_bytes = 3 * sizeof(struct member_layout) + MEMBER_ADDRESS_BYTES - 1;
     assert_int_equal(decode(), WIRE_DROP_ok);
     frame.payload_bytes++;
     assert_int_equal(decode(), WIRE_DROP_bad_field);
@@ -165,7 +165,7 @@ static void change_with_an_address_has_its_layout_and_checks(void **state)
     };
     char text[MEMBER_ADDRESS_BYTES];
     begin(WIRE_CHANGE, "d:7000", 6);
-    frame.change = (struct wire_change){{RAFT_ADD, 4, 0, 104}, 7, {0x0a000004, 7000}};
+    frame.change = (struct wire_change){{RAFT_ADD, 4, 0, 104}, 7, {IP_V4(0x0a000004), 7000}};
     assert_layout(32, layout, sizeof layout / sizeof layout[0]);
     wire_address_text(&decoded, text);
     assert_string_equal(text, "d:7000");
@@ -275,9 +275,9 @@ static void position_reply_has_its_layout_and_checks(void **state)
     assert_int_equal(decode_with((struct field){2, 2, 0}), WIRE_DROP_ok);
 }
 
-static uint32_t alias_of(uint8_t last_byte)
+static struct ip_address ipv6_of(uint8_t last_byte)
 {
-    return ipv6_name((struct ipv6){{0xfd, (uint64_t)last_byte << 56}});
+    return ip_from_v6((struct ipv6){{0xfd, (uint64_t)last_byte << 56}});
 }
 
 static void members_reply_has_ipv6_addresses_only_on_request(void **state)
@@ -285,7 +285,7 @@ static void members_reply_has_ipv6_addresses_only_on_request(void **state)
     (void)state;
     static uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
     const struct wire_member members[] = {
-        {101, alias_of(1), 7000, 1}, {102, alias_of(2), 7001, 2}, {.id = 5}};
+        {101, {ipv6_of(1), 7000}, 1}, {102, {ipv6_of(2), 7001}, 2}, {.id = 5}};
     static const struct field layout[] = {{46, 1, 13}, {56, 4, 0},  {60, 2, 7000}, {144, 8, 0xfd},
                                           {159, 1, 1}, {175, 1, 2}, {176, 8, 0},   {192, 1, 'a'}};
     /* IPv4 too, no port, multicast, link-local, and a port without an address. */
@@ -296,7 +296,9 @@ static void members_reply_has_ipv6_addresses_only_on_request(void **state)
     assert_layout(48, layout, sizeof layout / sizeof layout[0]);
     for (uint32_t i = 0; i < 3; i++) {
         const struct wire_member member = wire_member_at(&decoded, i);
-        assert_memory_equal(&member, &members[i], sizeof member);
+        assert_true(nic_address_equal(member.address, members[i].address));
+        assert_int_equal(member.id, members[i].id);
+        assert_int_equal(member.store, members[i].store);
     }
     assert_dropped(bad, sizeof bad / sizeof bad[0]);
     static const struct field released[] = {{46, 1, 5}, {56, 6, 0}, {88, 6, 0}, {144, 1, 'a'}};
@@ -304,22 +306,22 @@ static void members_reply_has_ipv6_addresses_only_on_request(void **state)
     assert_layout(48, released, sizeof released / sizeof released[0]);
 }
 
-static void no_frame_can_pass_an_alias(void **state)
+static void frame_passes_ipv6_but_no_multicast_address(void **state)
 {
     (void)state;
     static uint8_t payload[WIRE_ADDRESS_BYTES_MAX];
     begin_members_reply();
-    assert_int_equal(decode_with((struct field){56, 4, alias_of(1)}), WIRE_DROP_ok);
-    assert_int_equal(wire_member_at(&decoded, 0).ipv4, 0);
-    assert_int_equal(wire_member_at(&decoded, 0).port, 0);
+    assert_int_equal(decode_with((struct field){56, 4, 0xe0000001}), WIRE_DROP_ok);
+    assert_false(ip_is_set(wire_member_at(&decoded, 0).address.ip));
+    assert_int_equal(wire_member_at(&decoded, 0).address.port, 0);
     begin(WIRE_CHANGE, NULL, 0);
-    frame.change = (struct wire_change){{RAFT_MOVE, 2}, .address = {alias_of(2), 7000}};
+    frame.change = (struct wire_change){{RAFT_MOVE, 2}, .address = {ipv6_of(2), 7000}};
     wire_change_write(&frame, "b:7000", payload);
     static const struct field layout[] = {
         {16, 4, 0}, {20, 2, 7000}, {32, 8, 0xfd}, {47, 1, 2}, {48, 1, 'b'}};
     assert_layout(32, layout, sizeof layout / sizeof layout[0]);
-    assert_int_equal(wire_change_address(&decoded).ipv4, alias_of(2));
-    assert_dropped((struct field[]){{16, 4, alias_of(2)}, {32, 1, 0xff}}, 2);
+    assert_true(ip_equal(decoded.change.address.ip, ipv6_of(2)));
+    assert_dropped((struct field[]){{16, 4, 0xe0000001}, {32, 1, 0xff}}, 2);
 }
 
 int main(void)
@@ -328,7 +330,7 @@ int main(void)
         cmocka_unit_test(members_has_its_layout_and_checks),
         cmocka_unit_test(members_reply_has_its_layout),
         cmocka_unit_test(members_reply_has_ipv6_addresses_only_on_request),
-        cmocka_unit_test(no_frame_can_pass_an_alias),
+        cmocka_unit_test(frame_passes_ipv6_but_no_multicast_address),
         cmocka_unit_test(members_reply_with_a_bad_field_is_dropped),
         cmocka_unit_test(change_with_an_address_has_its_layout_and_checks),
         cmocka_unit_test(change_without_an_address_has_its_layout_and_checks),
