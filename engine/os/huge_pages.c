@@ -2,19 +2,49 @@
 #define _GNU_SOURCE /* MAP_HUGETLB, mincore() */
 #include "engine/os/huge_pages.h"
 
+#include "engine/base/clock.h"
 #include "engine/os/file.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #define MACHINE      "/sys/kernel/mm/hugepages"
 #define COUNT        "%s/hugepages-%" PRIu64 "kB/%s_hugepages"
 #define USUAL_KIB    2048u /* x86 has this size, and so has ARM with any base page. */
 #define SPARE_PAGES  8u
 #define FOLDER_BYTES 64u
+
+constexpr uint64_t TURN_WAIT_NS = 10 * NS_PER_SEC;
+constexpr uint64_t TURN_PAUSE_NS = 5 * NS_PER_MS;
+
+/* Any user can lock these files. Containers mostly share the first, and sandboxes the second. */
+void huge_pages_begin_turn(struct huge_pages_turn *turn)
+{
+    static const char *const paths[] = {"/proc/self/ns/user", "/proc/meminfo"};
+    uint64_t end_ns = clock_now_ns() + TURN_WAIT_NS;
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        turn->fds[i] = open(paths[i], O_RDONLY | O_CLOEXEC);
+        while (flock(turn->fds[i], LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK &&
+               clock_now_ns() < end_ns) {
+            clock_sleep_ns(TURN_PAUSE_NS);
+        }
+    }
+}
+
+void huge_pages_end_turn(struct huge_pages_turn *turn)
+{
+    for (size_t i = 0; i < sizeof turn->fds / sizeof *turn->fds; i++) {
+        if (turn->fds[i] >= 0) {
+            (void)close(turn->fds[i]);
+        }
+    }
+}
 
 static uint64_t pages_for(uint64_t bytes, uint64_t page_kib)
 {
@@ -46,7 +76,7 @@ static bool are_free(const char *near, uint64_t count, uint64_t page_kib)
            file_read_number(0, COUNT, near, page_kib, "free") >= count;
 }
 
-int huge_pages_check(uint64_t bytes, int numa_node, struct fault *fault)
+int huge_pages_check_in_turn(uint64_t bytes, int numa_node, struct fault *fault)
 {
     char near[FOLDER_BYTES] = MACHINE;
     if (numa_node >= 0) {
@@ -85,4 +115,13 @@ int huge_pages_check(uint64_t bytes, int numa_node, struct fault *fault)
                      present + pages_for(bytes, usual_kib) + SPARE_PAGES, near, usual_kib, "nr");
     }
     return -ENOMEM;
+}
+
+int huge_pages_check(uint64_t bytes, int numa_node, struct fault *fault)
+{
+    struct huge_pages_turn turn;
+    huge_pages_begin_turn(&turn);
+    int result = huge_pages_check_in_turn(bytes, numa_node, fault);
+    huge_pages_end_turn(&turn);
+    return result;
 }

@@ -178,10 +178,14 @@ static bool sets_pages(const struct eal_arguments *arguments)
 
 /* ---- Huge pages and NUMA ---- */
 
+static int numa_node_of(const struct eal_needs *needs)
+{
+    return needs->has_numa_node ? needs->numa_node : -1;
+}
+
 int eal_huge_pages_check(const struct eal_needs *needs, struct fault *fault)
 {
-    return huge_pages_check(needs->memory_bytes + EAL_OVERHEAD_BYTES,
-                            needs->has_numa_node ? needs->numa_node : -1, fault);
+    return huge_pages_check(needs->memory_bytes + EAL_OVERHEAD_BYTES, numa_node_of(needs), fault);
 }
 
 /* The CPU of EAL's only lcore. EAL takes its memory from that CPU's NUMA node. */
@@ -348,7 +352,10 @@ static bool arguments_fit(const struct eal_arguments *arguments)
     return true;
 }
 
-static void start_fault(int error, uint64_t mib, const struct eal_arguments *given, struct fault *f)
+static void start_fault(int error,
+                        const struct eal_needs *needs,
+                        const struct eal_arguments *given,
+                        struct fault *f)
 {
     if (given->count > 0) {
         fault_set(
@@ -359,25 +366,20 @@ static void start_fault(int error, uint64_t mib, const struct eal_arguments *giv
         return;
     }
     fault_set(f, FAULT_ENVIRONMENT,
-              "DPDK does not start (%s). It needs about %llu MiB of ordinary memory and no "
-              "privilege: see `free -m` and `ulimit -v`. DPDK said: %s",
-              strerror(error), (unsigned long long)mib, eal_errors());
+              "DPDK does not start (%s). It needs about %llu MiB of %s. DPDK said: %s",
+              strerror(error), (unsigned long long)(needs->memory_bytes + EAL_OVERHEAD_BYTES) >> 20,
+              needs->huge_pages
+                  ? "huge pages, which another program may just have taken: start again"
+                  : "ordinary memory and no privilege: see `free -m` and `ulimit -v`",
+              eal_errors());
 }
 
-static int eal_first_start(const struct eal_needs *needs,
-                           const struct eal_arguments *arguments,
-                           struct fault *fault)
+/* `needs` has huge pages only if they are granted. */
+static int eal_start_granted(const struct eal_needs *needs,
+                             const struct eal_arguments *arguments,
+                             struct fault *fault)
 {
-    uint64_t mib = (needs->memory_bytes + EAL_OVERHEAD_BYTES) >> 20;
-    struct eal_needs granted = *needs;
-    struct fault shortage = {0};
-    granted.huge_pages =
-        needs->huge_pages && !sets_pages(arguments) && eal_huge_pages_check(needs, &shortage) == 0;
-    if (needs->pci != NULL && shortage.code != 0) {
-        *fault = shortage;
-        return -ENOMEM;
-    }
-    if (!granted.huge_pages && !sets_pages(arguments) &&
+    if (!needs->huge_pages && !sets_pages(arguments) &&
         quota_memory_check(needs->memory_bytes, fault) != 0) {
         return -ENOMEM;
     }
@@ -399,14 +401,41 @@ static int eal_first_start(const struct eal_needs *needs,
         (void)setvbuf(eal.log, NULL, _IOLBF, BUFSIZ);
         (void)rte_openlog_stream(eal.log); /* Before EAL writes anything. */
     }
-    int result = eal_init_quietly(&granted, arguments);
+    int result = eal_init_quietly(needs, arguments);
     eal.state = result == 0 ? EAL_RUNNING : EAL_FAILED;
     if (result != 0) {
-        start_fault(-result, mib, arguments, fault);
+        start_fault(-result, needs, arguments, fault);
     } else if (needs->pci == NULL) { /* EAL has probed a NIC, and starts even if that fails. */
         eal_forget_errors();
     }
     return result;
+}
+
+/* EAL cannot be started again with ordinary pages. So it must take the huge pages before another
+ * node that starts counts on the same ones. */
+static int eal_first_start(const struct eal_needs *needs,
+                           const struct eal_arguments *arguments,
+                           struct fault *fault)
+{
+    struct eal_needs ordinary = *needs;
+    ordinary.huge_pages = false;
+    if (needs->huge_pages && !sets_pages(arguments)) {
+        struct huge_pages_turn turn;
+        struct fault shortage = {};
+        huge_pages_begin_turn(&turn);
+        int result = huge_pages_check_in_turn(needs->memory_bytes + EAL_OVERHEAD_BYTES,
+                                              numa_node_of(needs), &shortage);
+        result = result == 0 ? eal_start_granted(needs, arguments, fault) : result;
+        huge_pages_end_turn(&turn);
+        if (shortage.code == 0) {
+            return result;
+        }
+        if (needs->pci != nullptr) {
+            *fault = shortage;
+            return result;
+        }
+    }
+    return eal_start_granted(&ordinary, arguments, fault);
 }
 
 /* Only the primary process of an application can set up the queues of a device. */

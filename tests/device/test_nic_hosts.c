@@ -9,11 +9,16 @@
 #include "tests/support/cmocka.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <rte_devargs.h>
 #include <rte_hypervisor.h>
 #include <sched.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #define SKIPPED 77
 
@@ -65,6 +70,35 @@ static void pages_of_any_size_count_but_must_be_mapped(void **state)
         fault.remedy, "echo 128 | sudo tee /sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages");
 }
 
+static bool is_turn_free(void)
+{
+    int fd = open("/proc/meminfo", O_RDONLY);
+    bool is_free = flock(fd, LOCK_EX | LOCK_NB) == 0;
+    (void)close(fd);
+    return is_free;
+}
+
+/* The count is a pipe, so the child stays in its check until the test answers. */
+static void start_counts_the_pages_in_its_turn(void **state)
+{
+    (void)state;
+    static const char count[] = "/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages";
+    create("/sys/kernel/mm/hugepages/hugepages-2048kB", "resv_hugepages", "0\n");
+    assert_int_equal(mkfifo(count, 0600), 0);
+    pid_t child = fork();
+    if (child == 0) {
+        const struct eal_needs needs = {.huge_pages = true, .pci = "0000:00:00.0"};
+        _exit(eal_start(&needs, &(struct eal_arguments){}, &(struct fault){}) != -ENOMEM);
+    }
+    int answer = open(count, O_WRONLY);
+    bool was_free = is_turn_free();
+    (void)close(answer);
+    int status = -1;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+    assert_false(was_free);
+}
+
 static void interleaved_cpus_of_a_large_machine_are_all_read(void **state)
 {
     (void)state;
@@ -102,6 +136,7 @@ int main(void)
                                         sys_uncover),
         cmocka_unit_test_setup_teardown(interleaved_cpus_of_a_large_machine_are_all_read, sys_cover,
                                         sys_uncover),
+        cmocka_unit_test_setup_teardown(start_counts_the_pages_in_its_turn, sys_cover, sys_uncover),
         cmocka_unit_test(netvsc_leaves_the_interfaces_of_hyper_v_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
