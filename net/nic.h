@@ -82,6 +82,12 @@ struct nic_ops {
     void (*end_sleep)(struct nic *nic);
 };
 
+/* Why the kernel has refused the latest frame that it has refused, such as ENETUNREACH. */
+struct nic_send_error {
+    int number; /* 0: it has refused none, or has accepted one for that address since. */
+    struct nic_address to;
+};
+
 /* First member of every implementation. */
 struct nic {
     const struct nic_ops *ops;
@@ -101,7 +107,8 @@ struct nic {
     bool shares_device;      /* It is one of several queues of a port. */
     bool signals_late;       /* See nic_signals_late(). */
     struct capture *capture; /* NULL: no capture. */
-    struct nic *inner;       /* The port that this layer wraps; NULL: it is no layer. */
+    struct nic_send_error send_error;
+    struct nic *inner; /* The port that this layer wraps; NULL: it is no layer. */
 };
 
 /* The port itself, also behind a layer. It has the counters, the link and the capture. */

@@ -64,6 +64,7 @@ struct config_node {
     uint16_t port;                /* Of `host`. */
     bool has_both_families;       /* Only `host` has IPv4, and it could serve either family. */
     char host[CONFIG_HOST_BYTES]; /* The host name, if the file has one instead of an address. */
+    uint32_t host_address_count;  /* How many the host has in that family, without loopback. */
     int host_error;               /* Why the host was not found: an error of getaddrinfo(). */
     uint32_t address_line;        /* The line of `address` in the file. */
     struct nic_address listen;    /* Port 0: the file has none. See config_listen_address(). */

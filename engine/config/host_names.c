@@ -205,13 +205,17 @@ void config_host_look_up(const struct host_lookup *lookup)
     const struct timespec pause = {.tv_nsec = HOST_PAUSE_NS};
     struct config_node *node = lookup->node;
     uint64_t until_ns = is_own_name(node->host) ? clock_now_ns() + OWN_HOST_PATIENCE_NS : 0;
-    struct ip_address ip = {};
-    while ((node->host_error = lookup->resolve(node->host, lookup->family, &ip)) == EAI_AGAIN &&
+    struct host_addresses list = {};
+    while ((node->host_error = lookup->list(node->host, lookup->family, &list)) == EAI_AGAIN &&
            clock_now_ns() < until_ns) {
         (void)nanosleep(&pause, NULL);
     }
     if (node->host_error == 0) {
-        node->address = (struct nic_address){ip, node->port};
+        node->address = (struct nic_address){list.ips[0], node->port};
+    }
+    node->host_address_count = 0;
+    for (uint32_t i = 0; i < list.count; i++) {
+        node->host_address_count += !ip_is_loopback(list.ips[i]);
     }
 }
 
@@ -227,11 +231,13 @@ static void consider_ipv6(struct host_lookup *lookups, uint32_t count, struct ho
 {
     struct nic_address addresses[NODES_MAX];
     int errors[NODES_MAX];
+    uint32_t counts[NODES_MAX];
     uint32_t with_ipv4 = 0;
     bool is_denied = false;
     for (uint32_t i = 0; i < count; i++) {
         addresses[i] = lookups[i].node->address;
         errors[i] = lookups[i].node->host_error;
+        counts[i] = lookups[i].node->host_address_count;
         with_ipv4 |= (uint32_t)(addresses[i].port != 0) << i;
         is_denied = is_denied || is_denial(errors[i]);
     }
@@ -256,6 +262,7 @@ static void consider_ipv6(struct host_lookup *lookups, uint32_t count, struct ho
         if (keeps_ipv4) {
             node->address = addresses[i];
             node->host_error = errors[i];
+            node->host_address_count = counts[i];
         }
     }
 }
@@ -272,8 +279,8 @@ int config_host_resolve_all(struct config *config,
          node++) {
         if (node->host[0] != '\0' && node->address.port == 0) {
             node->has_both_families = false;
-            lookups[count++] = (struct host_lookup){node, search.resolve,
-                                                    ip_is_set(family) ? family : HOST_ANY_IPV4};
+            lookups[count++] =
+                (struct host_lookup){node, search.list, ip_is_set(family) ? family : HOST_ANY_IPV4};
         }
     }
     search.run(lookups, count);

@@ -16,29 +16,25 @@ constexpr struct ip_address HOST_ANY_IPV4 =
 /* One of these two, for the nodes of a configuration; IP_NONE: no node has an address. */
 struct ip_address config_host_family(const struct config *config);
 
-/* Resolves a host name. Returns 0 and sets the address, or returns an error of getaddrinfo().
- * `known` is the last known address, which is kept while the host has it. Only addresses of its
- * family count. IP_NONE: those of IPv4 count, or those of IPv6 if the host has no others. */
-typedef int (*config_host_resolver)(const char *host,
-                                    struct ip_address known,
-                                    struct ip_address *ip);
-
-/* The same through getaddrinfo(), which uses /etc/hosts, DNS or what else the system is configured
- * for. Blocks. Of several addresses it chooses the lowest one, so that all nodes choose the same.
- * It chooses a loopback address only if there is no other. */
-MUST_USE int config_host_resolve(const char *host, struct ip_address known, struct ip_address *ip);
-
-/* The first addresses of a host, in the order in which that function prefers them. */
+/* The addresses of a host: the lowest first, so that all nodes choose the same, and loopback last.
+ */
 constexpr uint32_t HOST_ADDRESSES_MAX = 32;
 struct host_addresses {
     struct ip_address ips[HOST_ADDRESSES_MAX];
     uint32_t count;
-    bool has_known;
+    bool has_known; /* Also beyond the list. */
 };
 
-/* List those of the family of `known`. Blocks, and returns like the function above. */
-MUST_USE int
-config_host_list(const char *host, struct ip_address known, struct host_addresses *list);
+/* Lists a host's addresses in the family of `known`. Returns 0, or an error of getaddrinfo(). */
+typedef int
+config_host_lister(const char *host, struct ip_address known, struct host_addresses *list);
+
+/* The one that uses /etc/hosts, DNS or what else the system is configured for. Blocks. */
+MUST_USE config_host_lister config_host_list;
+
+/* Choose the first of that list, but keep `known` while the host has it. With IP_NONE the addresses
+ * of IPv4 count, or those of IPv6 if the host has no others. */
+MUST_USE int config_host_resolve(const char *host, struct ip_address known, struct ip_address *ip);
 
 /* Whether the file has no IP address as an `address`, so that lookups decide the family. */
 bool config_has_only_hosts(const struct config *config);
@@ -50,7 +46,7 @@ bool config_hosts_have_ipv4(const char *const hosts[NODES_MAX]);
 
 struct host_lookup {
     struct config_node *node;
-    config_host_resolver resolve;
+    config_host_lister *list;
     struct ip_address family; /* As `known`. */
 };
 
@@ -62,7 +58,7 @@ void config_hosts_in_turn(struct host_lookup *lookups, uint32_t count);
 void config_hosts_side_by_side(struct host_lookup *lookups, uint32_t count);
 
 struct host_search {
-    config_host_resolver resolve;
+    config_host_lister *list;
     void (*run)(struct host_lookup *lookups, uint32_t count);
 };
 

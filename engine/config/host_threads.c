@@ -35,7 +35,7 @@ int config_load_generated(struct config *config,
                           const char *origin,
                           struct fault *fault)
 {
-    const struct host_search search = {config_host_resolve, config_hosts_side_by_side};
+    const struct host_search search = {config_host_list, config_hosts_side_by_side};
     return config_load_with(config, path, origin, search, fault);
 }
 
@@ -47,13 +47,13 @@ static void skip_lookups(struct host_lookup *lookups, uint32_t count)
 
 int config_load_unresolved(struct config *config, const char *path, struct fault *fault)
 {
-    const struct host_search search = {config_host_resolve, skip_lookups};
+    const struct host_search search = {config_host_list, skip_lookups};
     return config_load_with(config, path, NULL, search, fault);
 }
 
 int config_host_resolve_anew(struct config *config, const char *path, struct fault *fault)
 {
-    const struct host_search search = {config_host_resolve, config_hosts_side_by_side};
+    const struct host_search search = {config_host_list, config_hosts_side_by_side};
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (config->nodes[i].host[0] != '\0') {
             config->nodes[i].address = (struct nic_address){0};

@@ -250,6 +250,20 @@ void node_port_watch(struct node *node)
     }
 }
 
+static const char *arp_advice(const struct node *node, uint32_t ipv4, uint32_t hop)
+{
+    if (hop != ipv4) {
+        return "Check that gateway";
+    }
+    if (nic_dpdk_port_has_ipv6_gateway(node->nic, ipv4)) {
+        return "Its route has an IPv6 gateway, which this port cannot use: add a route through an "
+               "IPv4 gateway, or use the port `udp`";
+    }
+    return nic_dpdk_port_facts(node->nic).shares_address
+               ? "If it runs in another subnet, the interface needs a route through a gateway"
+               : "If it runs in another subnet, the port's spec needs `,gateway=A.B.C.D/N`";
+}
+
 void node_port_report_arp(struct node *node)
 {
     const struct config *cluster = node->config.cluster;
@@ -259,18 +273,13 @@ void node_port_report_arp(struct node *node)
             node->nic->link_is_down) {
             continue;
         }
-        uint32_t hop =
-            nic_dpdk_port_silent_hop(node->nic, ip_to_v4(peer->address.ip), ARP_REPORT_NS);
-        if (hop == 0) {
-            continue;
+        uint32_t ipv4 = ip_to_v4(peer->address.ip);
+        uint32_t hop = nic_dpdk_port_silent_hop(node->nic, ipv4, ARP_REPORT_NS);
+        if (hop != 0) {
+            node->arp_reported |= 1ull << peer->id;
+            fprintf(node->out, "port cannot reach node %u: %s answers no ARP. %s\n", peer->id,
+                    ip_text(ip_from_v4(hop), (char[IP_TEXT_BYTES]){}), arp_advice(node, ipv4, hop));
         }
-        node->arp_reported |= 1ull << peer->id;
-        fprintf(node->out, "port cannot reach node %u: %u.%u.%u.%u answers no ARP. %s\n", peer->id,
-                hop >> 24, hop >> 16 & 255u, hop >> 8 & 255u, hop & 255u,
-                hop != ip_to_v4(peer->address.ip) ? "Check that gateway"
-                : nic_dpdk_port_facts(node->nic).shares_address
-                    ? "If it runs in another subnet, the interface needs a route through a gateway"
-                    : "If it runs in another subnet, the port's spec needs `,gateway=A.B.C.D/N`");
     }
 }
 

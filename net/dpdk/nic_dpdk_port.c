@@ -441,6 +441,13 @@ uint32_t nic_dpdk_port_silent_hop(struct nic *nic, uint32_t ipv4, uint64_t patie
     return endpoint_silent_hop(&to_queue(nic)->endpoint, ipv4, patience_ns, to_queue(nic)->now_ns);
 }
 
+bool nic_dpdk_port_has_ipv6_gateway(struct nic *nic, uint32_t ipv4)
+{
+    const struct nic_queue *queue = to_queue(nic);
+    return queue->endpoint.gateway.ipv4 == ENDPOINT_BY_ROUTES &&
+           routes_lead_through_ipv6(&queue->shared_nic.routes, ipv4);
+}
+
 void nic_dpdk_port_set_unpolled(struct nic *nic, bool is_unpolled)
 {
     const struct nic_queue *queue = to_queue(nic);

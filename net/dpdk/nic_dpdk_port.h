@@ -119,6 +119,9 @@ void nic_dpdk_port_set_source(struct nic *nic, uint16_t udp_port);
 /* endpoint_silent_hop() of the queue, on the thread that polls it. */
 uint32_t nic_dpdk_port_silent_hop(struct nic *nic, uint32_t ipv4, uint64_t patience_ns);
 
+/* Whether the queue follows the kernel's routes, and cannot use this one. On the same thread. */
+bool nic_dpdk_port_has_ipv6_gateway(struct nic *nic, uint32_t ipv4);
+
 /* Say whether the queue's owner has stopped polling for a long time. The stand-in then polls
  * without its long pauses, which would delay the packets of other queues. From any thread. */
 void nic_dpdk_port_set_unpolled(struct nic *nic, bool is_unpolled);

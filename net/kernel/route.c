@@ -161,6 +161,13 @@ uint32_t routes_next_hop(const struct routes *routes, uint32_t to_ipv4)
     return gateway != 0 ? ntohl(gateway) : to_ipv4;
 }
 
+bool routes_lead_through_ipv6(const struct routes *routes, uint32_t to_ipv4)
+{
+    const struct route_request request = request_of(routes, ip_from_v4(to_ipv4));
+    struct route_reply reply;
+    return find(ask(routes->ask_fd, &request, &reply), RTA_VIA).bytes > 0;
+}
+
 /* ENOBUFS stands for reports that were lost. */
 bool routes_have_changed(const struct routes *routes)
 {

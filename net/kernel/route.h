@@ -24,6 +24,9 @@ void routes_close(struct routes *routes);
 /* The gateway for a destination, or the destination itself if the kernel names none. */
 uint32_t routes_next_hop(const struct routes *routes, uint32_t to_ipv4);
 
+/* Whether the route has a gateway of IPv6, as with BGP unnumbered. That is no next hop. */
+bool routes_lead_through_ipv6(const struct routes *routes, uint32_t to_ipv4);
+
 /* Whether the kernel has reported a change of a route or a rule that no earlier call has read. */
 bool routes_have_changed(const struct routes *routes);
 

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* struct mmsghdr, SO_RCVBUFFORCE */
 #include "engine/base/min_max.h"
 #include "net/kernel/filter.h"
+#include "net/kernel/own_ipv6.h"
 #include "net/udp/nic_socket_internal.h"
 
 #include <errno.h>
@@ -54,7 +55,21 @@ static void bind_fault(struct fault *fault, struct nic_address address, int erro
     char text[NIC_ADDRESS_BYTES];
     nic_address_text(address, text);
     int version = ip_is_v6(address.ip) ? 6 : 4;
-    if (error == EADDRINUSE) {
+    const struct own_ipv6 own =
+        error == EADDRNOTAVAIL ? own_ipv6_find(address.ip) : (struct own_ipv6){};
+    if (own.state == OWN_IPV6_DUPLICATE) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot receive on UDP %s: this address is a duplicate, because another machine "
+                  "on the link of %s has it. Remove it there, and add it here again. See `ip -6 "
+                  "address show dadfailed`",
+                  text, own.interface);
+    } else if (own.state == OWN_IPV6_TENTATIVE) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot receive on UDP %s: this address is still tentative. The kernel first "
+                  "looks for a duplicate, which needs a link on %s. See `ip -6 address show "
+                  "tentative`",
+                  text, own.interface);
+    } else if (error == EADDRINUSE) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot receive on UDP %s: another process has this port. See which with "
                   "`ss -ulpn 'sport = :%u'`, stop it, or choose another port",

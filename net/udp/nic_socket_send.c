@@ -188,6 +188,9 @@ static void note_sent(struct nic *nic, struct burst *burst, uint32_t length)
     if (UNLIKELY(nic->capture != NULL)) {
         nic->capture->sent(nic->capture, nic, sends, length);
     }
+    if (UNLIKELY(nic->send_error.number != 0) && nic_address_equal(nic->send_error.to, sends->to)) {
+        nic->send_error.number = 0;
+    }
     for (uint32_t i = 0; i < length; i++) {
         nic->counters.tx_bytes += frame_bytes(&sends[i]);
     }
@@ -210,7 +213,12 @@ static void note_dropped(struct nic *nic, struct burst *burst, uint32_t length, 
         return;
     }
     if (error != EMSGSIZE && error != EINTR) {
+        const struct nic_address to = burst->sends[burst->done].to;
         nic->counters.tx_unknown += length;
+        if (to.port != 0) { /* Otherwise its host was not found. */
+            bool is_of_family = to_nic_socket(nic)->family == AF_INET6 || !ip_is_v6(to.ip);
+            nic->send_error = (struct nic_send_error){is_of_family ? error : EAFNOSUPPORT, to};
+        }
     }
     burst->done += length;
 }

@@ -9,6 +9,7 @@
 #include "engine/raft/quorum.h"
 
 #include <stdio.h>
+#include <string.h>
 
 const char *unavailable_addresses(const struct config *config,
                                   uint8_t node,
@@ -17,13 +18,20 @@ const char *unavailable_addresses(const struct config *config,
     uint32_t at = 0;
     text[0] = '\0';
     for (uint32_t i = 0; i < config->node_count && at < UNAVAILABLE_ADDRESSES_BYTES; i++) {
-        char address[CONFIG_VALUE_BYTES];
-        if (node == 0 || config->nodes[i].id == node) {
-            config_key_value(config, &config->nodes[i], CONFIG_KEY_ADDRESS, address);
-            at += (uint32_t)snprintf(text + at, UNAVAILABLE_ADDRESSES_BYTES - at, "%s%s%s",
-                                     at == 0 ? "" : ", ", address,
-                                     config->nodes[i].address.port == 0 ? " (not found)" : "");
+        const struct config_node *one = &config->nodes[i];
+        if (node != 0 && one->id != node) {
+            continue;
         }
+        char address[CONFIG_VALUE_BYTES];
+        char found[sizeof " (IPv6 )" + IP_TEXT_BYTES] = "";
+        config_key_value(config, one, CONFIG_KEY_ADDRESS, address);
+        if (one->host[0] != '\0') {
+            (void)snprintf(found, sizeof found, " (%s %s)", ip_family_name(one->address.ip),
+                           ip_text(one->address.ip, (char[IP_TEXT_BYTES]){}));
+        }
+        at += (uint32_t)snprintf(text + at, UNAVAILABLE_ADDRESSES_BYTES - at, "%s%s%s",
+                                 at == 0 ? "" : ", ", address,
+                                 one->address.port == 0 ? " (not found)" : found);
     }
     return text;
 }
@@ -150,6 +158,33 @@ static uint8_t find_low_leader(const struct unavailable *unavailable)
     return leads && log->claims[leader].level < LEVEL_SERVED ? leader : 0;
 }
 
+/* Whether the kernel refuses the frames for the node that must answer. While no node answers, that
+ * may be any. */
+static bool is_unsendable(const struct config *config, const struct unavailable *unavailable)
+{
+    uint8_t node = unavailable->node;
+    node = node == 0 && unavailable->any_reply ? find_named_leader(unavailable->log) : node;
+    bool is_needed = (node == 0 && !unavailable->any_reply) ||
+                     nic_address_equal(unavailable->address, unavailable->send_error.to);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        is_needed |= config->nodes[i].id == node &&
+                     nic_address_equal(config->nodes[i].address, unavailable->send_error.to);
+    }
+    return is_needed && unavailable->send_error.number != 0;
+}
+
+const char *unavailable_send_error(struct nic_send_error error,
+                                   char text[UNAVAILABLE_SEND_ERROR_BYTES])
+{
+    char ip[IP_TEXT_BYTES];
+    (void)ip_text(error.to.ip, ip);
+    (void)snprintf(text, UNAVAILABLE_SEND_ERROR_BYTES,
+                   "this machine cannot send to the %s address %s: %s. See `ip route get %s`, and "
+                   "this machine's firewall",
+                   ip_family_name(error.to.ip), ip, strerror(error.number), ip);
+    return text;
+}
+
 static void explain_silence(const struct unavailable *unavailable,
                             const char *addresses,
                             const char *file,
@@ -192,6 +227,11 @@ static void explain_replies(const struct config *config,
                   "all of its requests within %s. Allow more time, or keep fewer records in "
                   "flight. `thole check -c %s` finds slow disks",
                   addresses, waited, name_quoted(file).text);
+    } else if (is_unsendable(config, unavailable)) {
+        char cause[UNAVAILABLE_SEND_ERROR_BYTES];
+        fault_set(fault, FAULT_UNAVAILABLE, "no %sanswer from %.200s for %s: %s",
+                  unavailable->any_reply ? "usable " : "", addresses, waited,
+                  unavailable_send_error(unavailable->send_error, cause));
     } else if (unavailable->any_reply && unavailable->node != 0) {
         fault_set(
             fault, FAULT_UNAVAILABLE,

@@ -37,15 +37,21 @@ struct unavailable {
     uint8_t busy_node;          /* The node that refused a read as busy; 0: none did. */
     uint64_t busy_offset;       /* The next record of that read. */
     bool is_open_busy;          /* The leader refused to open a session as busy. */
-    const struct log_identity *log; /* What the nodes claim; NULL only without `any_reply`. */
+    struct nic_send_error send_error; /* That of the client's port. */
+    const struct log_identity *log;   /* What the nodes claim; NULL only without `any_reply`. */
 };
 
-/* Write the address of the node, or with 0 the addresses of all nodes: "127.0.0.1:7001, db2:7001".
- * Returns `text`. */
+/* Write the address of the node, or with 0 the addresses of all nodes: "10.0.0.1:7001, db2:7001
+ * (IPv4 10.0.0.2)". Returns `text`. */
 #define UNAVAILABLE_ADDRESSES_BYTES (NODES_MAX * 24u)
 const char *unavailable_addresses(const struct config *config,
                                   uint8_t node,
                                   char text[UNAVAILABLE_ADDRESSES_BYTES]);
+
+/* Explain the error, and return `text`. */
+constexpr uint32_t UNAVAILABLE_SEND_ERROR_BYTES = 256;
+const char *unavailable_send_error(struct nic_send_error error,
+                                   char text[UNAVAILABLE_SEND_ERROR_BYTES]);
 
 /* Set a fault with the explanation. `path` is that of the configuration, or NULL if there is no
  * file. */

@@ -7,12 +7,13 @@
 #include "engine/identity/node_mark.h"
 #include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/group_agreement.h"
-#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/cluster/standing.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
+#include "engine/tools/common/own_address.h"
 #include "engine/tools/common/own_node.h"
+#include "engine/tools/common/tool_disk.h"
 
 #include <stdio.h>
 
@@ -31,7 +32,7 @@ struct node_check {
 static bool runs_elsewhere(const struct cluster_view *cluster, const struct standing *standing)
 {
     static struct config group; /* Large. */
-    if (!own_node_lacks_address(standing->address)) {
+    if (!own_address_is_missing(standing->address.ip)) {
         return false;
     }
     config_group(groups_file(), cluster->group, &group);
@@ -42,7 +43,7 @@ static bool runs_elsewhere(const struct cluster_view *cluster, const struct stan
     char path[PATH_MAX];
     struct superblock found;
     return group.durability == CONFIG_DSYNC && data_log_path(self->data, path, sizeof path) &&
-           local_log_superblock(path, &found) && found.store != standing->own.sender.store;
+           tool_disk_superblock(path, &found) && found.store != standing->own.sender.store;
 }
 
 /* Returns whether another examination may give a better result. All groups are examined each time,

@@ -8,11 +8,11 @@
 #include "engine/tools/backup/state_report.h"
 #include "engine/tools/backup/survivors.h"
 #include "engine/tools/cluster/first_keys.h"
-#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/json_output.h"
+#include "engine/tools/common/tool_disk.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -110,7 +110,7 @@ static int check_survivor(const struct recover_command *command, struct fault *f
 static const char *copy_path(const struct recover_command *command, const char *log_path)
 {
     struct superblock superblock;
-    const bool has_old_id = local_log_superblock(log_path, &superblock) &&
+    const bool has_old_id = tool_disk_superblock(log_path, &superblock) &&
                             superblock.cluster == command->config.cluster;
     return has_old_id ? nullptr : command->flags.path;
 }

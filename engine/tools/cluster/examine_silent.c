@@ -18,10 +18,11 @@
 
 /* Send a byte to the address. Returns the socket, which gets an error if nothing listens there; or
  * -1. */
-static int send_probe(struct nic_address address)
+static int send_probe(struct nic_address address, struct node_answer *answer)
 {
     int fd = kernel_socket(kernel_family(address.ip), SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd >= 0 && (kernel_connect(fd, address) != 0 || send(fd, "", 1, MSG_NOSIGNAL) != 1)) {
+        answer->send_error = address.port != 0 ? errno : 0;
         (void)close(fd);
         fd = -1;
     }
@@ -42,7 +43,7 @@ static bool poll_probe(struct cluster_view *view, uint32_t slot)
     socklen_t error_bytes = sizeof error;
     if (view->round == 0) {
         bool is_wanted = view_has(view, view->suspects, slot) && command_net_is_socket();
-        *fd = is_wanted ? send_probe(view->config.nodes[slot].address) : -1;
+        *fd = is_wanted ? send_probe(view->config.nodes[slot].address, &view->answers[slot]) : -1;
     }
     if (*fd >= 0 && (getsockopt(*fd, SOL_SOCKET, SO_ERROR, &error, &error_bytes) != 0 ||
                      error != 0 || view_step_ns(view) >= PROBE_NS)) {

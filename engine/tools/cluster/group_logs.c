@@ -2,9 +2,9 @@
 #include "engine/tools/cluster/group_logs.h"
 
 #include "engine/config/group.h"
-#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
+#include "engine/tools/common/tool_disk.h"
 
 #include <limits.h>
 #include <sys/stat.h>
@@ -16,7 +16,7 @@ read_place(const char *data, uint32_t group, char path[PATH_MAX], struct superbl
 {
     char folder[CONFIG_PATH_BYTES];
     return group_logs_data(data, group, folder) && data_log_path(folder, path, PATH_MAX) &&
-           access(path, F_OK) == 0 && local_log_superblock(path, superblock);
+           access(path, F_OK) == 0 && tool_disk_superblock(path, superblock);
 }
 
 /* The cluster id in the node's log at the place of a group; 0: there is no such log. */

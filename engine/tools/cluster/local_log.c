@@ -7,21 +7,6 @@
 
 #include <limits.h>
 
-bool local_log_superblock(const char *path, struct superblock *superblock)
-{
-    struct tool_disk tool;
-    struct superblock_set set = {0};
-    struct fault ignored = {0};
-    bool read = false;
-    if (tool_disk_open(&tool, path, DISK_ACCESS_READ_SHARED, PAGE_BYTES, &ignored) == 0) {
-        uint8_t *page = mem_alloc(&tool.mem, "superblock page", 1, PAGE_BYTES, PAGE_BYTES);
-        read = superblock_load(tool.disk, page, &set, &ignored) == 0;
-        tool_disk_close(&tool);
-    }
-    *superblock = set.newest;
-    return read;
-}
-
 static bool log_path(const struct config_node *node, char path[PATH_MAX])
 {
     return node->data[0] != '\0' && data_log_path(node->data, path, PATH_MAX);
@@ -33,7 +18,7 @@ static bool is_log_of(const struct config *config,
                       const char *path,
                       struct superblock *superblock)
 {
-    return local_log_superblock(path, superblock) && superblock->cluster == config->cluster &&
+    return tool_disk_superblock(path, superblock) && superblock->cluster == config->cluster &&
            superblock->node == node->id;
 }
 

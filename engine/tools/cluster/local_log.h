@@ -9,10 +9,6 @@
 #include "engine/tools/health/answer.h"
 #include "storage/layout/superblock.h"
 
-/* Read the newest superblock of the log at `path`, also while a process has it open. Returns false
- * when none can be read. */
-MUST_USE bool local_log_superblock(const char *path, struct superblock *superblock);
-
 /* Whether the node has a log of this cluster on this machine that no node has opened since its
  * format. If so, `superblock` is set. */
 MUST_USE bool local_log_is_unused(const struct config *config,

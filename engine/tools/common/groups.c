@@ -4,6 +4,7 @@
 
 #include "engine/config/host_names.h"
 #include "engine/tools/common/json_output.h"
+#include "engine/tools/common/own_address.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -61,6 +62,7 @@ static int use_loaded(const char *path, struct fault *fault)
         return fault_errno(fault);
     }
     groups.path = path;
+    own_address_choose(&groups.file);
     return 0;
 }
 
@@ -93,6 +95,7 @@ void groups_renew_addresses(void)
     file = *groups_file();
     if (config_host_resolve_anew(&file, groups.path, &(struct fault){0}) == 0 ||
         config_host_may_be_stale(&file)) {
+        own_address_choose(&file);
         groups.file = file;
     }
 }

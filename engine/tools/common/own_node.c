@@ -1,8 +1,6 @@
 /* own_node.c: see own_node.h. */
 #include "engine/tools/common/own_node.h"
 
-#include "net/kernel/address.h"
-
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -86,15 +84,4 @@ int own_node_resolve(const struct config *file, uint8_t *node, struct fault *fau
     int result = gethostname(host, sizeof host - 1);
     ASSERT(result == 0); /* Linux allows 64 bytes. */
     return find_node(file, host, node, fault);
-}
-
-bool own_node_lacks_address(struct nic_address address)
-{
-    int fd = kernel_socket(kernel_family(address.ip), SOCK_DGRAM | SOCK_CLOEXEC);
-    if (fd < 0) {
-        return false;
-    }
-    bool lacks = kernel_bind(fd, (struct nic_address){address.ip}) != 0 && errno == EADDRNOTAVAIL;
-    (void)close(fd);
-    return lacks;
 }

@@ -15,7 +15,4 @@ option_reader own_node_read;
  * dash. Returns 0 or -errno. */
 MUST_USE int own_node_resolve(const struct config *file, uint8_t *node, struct fault *fault);
 
-/* Whether the kernel says that this is none of its addresses. False after any other error. */
-bool own_node_lacks_address(struct nic_address address);
-
 #endif

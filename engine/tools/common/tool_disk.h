@@ -8,6 +8,7 @@
 #include "engine/base/mem.h"
 #include "storage/disk.h"
 #include "storage/kernel/disk_file.h"
+#include "storage/layout/layout.h"
 
 struct tool_disk {
     struct mem mem;
@@ -25,5 +26,9 @@ MUST_USE int tool_disk_open(struct tool_disk *tool,
 /* Close the disk and release its memory. If a request hangs, both stay until the process ends,
  * because the kernel still uses them. */
 void tool_disk_close(struct tool_disk *tool);
+
+/* Read the newest superblock of the log at `path`, also while a process has it open. Returns false
+ * when none can be read. */
+MUST_USE bool tool_disk_superblock(const char *path, struct superblock *superblock);
 
 #endif

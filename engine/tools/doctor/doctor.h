@@ -70,6 +70,7 @@ struct doctor_plan {
     struct nic_spec spec;
     struct nic_address self; /* Port 0: not known. */
     const char *host;        /* The node's host name; NULL: the file has an address, or the demo. */
+    const char *host_choice; /* If that has several addresses: which one the node uses. */
     struct fault host_fault; /* Why a start refuses that name. */
     struct fault family_fault; /* Why the port cannot serve the family of the address. */
     uint32_t frame_bytes_min;

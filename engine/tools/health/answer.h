@@ -89,6 +89,7 @@ struct node_answer {
     enum answer_member member;
     bool is_displaced; /* The member runs elsewhere, and the file's address serves another log. */
     enum answer_probe probe;
+    int send_error; /* The errno with which this machine has refused that datagram; 0: none. */
     enum answer_group group;
     bool was_asked_with_key; /* A node without keys does not answer then. */
     bool refuses_key;

@@ -21,9 +21,9 @@ static bool is_remote(const struct health_nodes *nodes, uint32_t slot)
     return !ip_is_loopback(nodes->config->nodes[slot].address.ip);
 }
 
-static bool bypasses_kernel(const struct node_answer *answer)
+static bool is_cut_off_here(const struct node_answer *answer)
 {
-    return answer->has_bypass_mark;
+    return answer->has_bypass_mark || answer->send_error != 0;
 }
 
 /* A change of the members needs a majority of the voters. */
@@ -62,6 +62,11 @@ void health_note_silent(struct health *health, const struct health_nodes *nodes,
     } else if (answer->has_bypass_mark) {
         health_add(health, FINDING_node_silent, "node %u does not answer here: it %s", id,
                    answer->has_shared_mark ? NODE_MARK_SHARED_TEXT : NODE_MARK_BYPASS_TEXT);
+    } else if (answer->send_error != 0) {
+        const struct nic_send_error error = {answer->send_error,
+                                             nodes->config->nodes[slot].address};
+        health_add(health, FINDING_node_silent, "node %u does not answer: %s", id,
+                   unavailable_send_error(error, (char[UNAVAILABLE_SEND_ERROR_BYTES]){}));
     } else if (answer->pid != 0) {
         char young[80] = "";
         if (answer->age_s <= HEALTH_START_S) {
@@ -133,12 +138,12 @@ void health_note_only_learners(struct health *health, const struct health_nodes 
 void health_note_all_silent(struct health *health, const struct health_nodes *nodes)
 {
     char addresses[UNAVAILABLE_ADDRESSES_BYTES];
-    bool runs = (nodes->with_process | nodes->overloaded |
-                 answers_select(nodes->config, nodes->answers, bypasses_kernel)) != 0;
+    bool is_explained = (nodes->with_process | nodes->overloaded |
+                         answers_select(nodes->config, nodes->answers, is_cut_off_here)) != 0;
     bool may_run = answers_select(nodes->config, nodes->answers, may_listen) != 0;
     unavailable_addresses(nodes->config, 0, addresses);
     bool is_noted = health->learners != 0;
-    if (!runs && !is_noted) {
+    if (!is_explained && !is_noted) {
         health_add(
             health, FINDING_node_silent,
             "no node answers at %s: %s%sno node runs there, or it has another [cluster] id%s. "
@@ -151,8 +156,8 @@ void health_note_all_silent(struct health *health, const struct health_nodes *no
     for (uint32_t i = 0; i < nodes->count; i++) {
         health_note_silent(health, nodes, i);
     }
-    if (runs && !is_noted) {
+    if (is_explained && !is_noted) {
         health_add(health, FINDING_node_silent, "no node answers at %s", addresses);
     }
-    health->implied_count += runs && !is_noted ? 1 : nodes->count;
+    health->implied_count += is_explained && !is_noted ? 1 : nodes->count;
 }

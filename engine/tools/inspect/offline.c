@@ -5,11 +5,11 @@
 #include "engine/base/text/name.h"
 #include "engine/base/text/units.h"
 #include "engine/log/replicated_state.h"
-#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/backup_file.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/json_output.h"
+#include "engine/tools/common/tool_disk.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -45,7 +45,7 @@ static void busy_fault(const struct offline *offline, struct fault *fault)
 {
     struct superblock superblock;
     char node[16] = "N";
-    if (local_log_superblock(offline->path, &superblock)) {
+    if (tool_disk_superblock(offline->path, &superblock)) {
         snprintf(node, sizeof node, "%u", superblock.node);
     }
     fault_set(fault, FAULT_ENVIRONMENT,

@@ -241,8 +241,10 @@ find_fault(const struct cluster_view *view, uint8_t only, raft_set shown, struct
     *fault = view->denied;
     if (fault->code == 0 && (shown & reachable) == 0 &&
         (only == 0 || reachable == 0 || config_node_of(&view->config, only, fault) != NULL)) {
-        const struct unavailable unavailable = {
-            .waited_ns = ASK_TIMEOUT_NS, .node = shown != 0 ? only : 0, .has_key = view->has_key};
+        const struct unavailable unavailable = {.waited_ns = ASK_TIMEOUT_NS,
+                                                .node = shown != 0 ? only : 0,
+                                                .has_key = view->has_key,
+                                                .send_error = client_send_error(view->client)};
         unavailable_explain(&view->config, view->path, &unavailable, fault);
     }
 }

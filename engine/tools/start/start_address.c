@@ -1,4 +1,4 @@
-/* start_address.c: `thole start` waits while host names seem stale; see start.h.
+/* start_address.c: `thole start` waits until its address is usable; see start.h.
  *
  * A container often starts before the name server has its new address. An exit would cost more than
  * this wait, because Kubernetes delays each restart longer than the one before.
@@ -8,10 +8,15 @@
 #include "engine/base/clock.h"
 #include "engine/config/host_names.h"
 #include "engine/tools/cluster/local_log.h"
-#include "engine/tools/common/own_node.h"
+#include "engine/tools/common/own_address.h"
+#include "net/kernel/own_ipv6.h"
 #include "net/spec.h"
 
 #define PAUSE_NS 250000000u /* Between two lookups. */
+
+/* Linux looks for a duplicate for a second or two, but only once the link is up. */
+constexpr uint64_t TENTATIVE_WAIT_NS = 30 * NS_PER_SEC;
+constexpr uint64_t TENTATIVE_PAUSE_NS = 20 * NS_PER_MS;
 
 /* A node behind a NAT or on a DPDK port may rightly have an address that the kernel lacks. */
 static bool is_name_unusable(const struct node_config *config)
@@ -19,7 +24,7 @@ static bool is_name_unusable(const struct node_config *config)
     const struct config_node *self = config->self;
     bool binds_address = config->spec->kind == NIC_UDP && self->listen.port == 0;
     return self->host[0] != '\0' && !config_host_is_group(self->host) &&
-           (self->address.port == 0 || (binds_address && own_node_lacks_address(self->address)));
+           (self->address.port == 0 || (binds_address && own_address_is_missing(self->address.ip)));
 }
 
 /* The names do not show yet which family the cluster has, and neither does the node's log. */
@@ -52,6 +57,34 @@ print_wait(const struct node_config *config, uint64_t wait_ns, const struct faul
     }
 }
 
+/* The port explains an address that is still tentative afterwards. */
+static void await_own_ipv6(const struct node_config *config)
+{
+    const struct ip_address ip = config_listen_address(config->self, config->spec->kind).ip;
+    if (!ip_is_v6(ip) || own_ipv6_find(ip).state != OWN_IPV6_TENTATIVE) {
+        return;
+    }
+    char text[IP_TEXT_BYTES];
+    fprintf(stderr, "node %u waits up to %llu s for its address %s, which is still tentative\n",
+            config->self->id, (unsigned long long)(TENTATIVE_WAIT_NS / NS_PER_SEC),
+            ip_text(ip, text));
+    uint64_t end_ns = clock_now_ns() + TENTATIVE_WAIT_NS;
+    while (own_ipv6_find(ip).state == OWN_IPV6_TENTATIVE && clock_now_ns() < end_ns) {
+        clock_sleep_ns(TENTATIVE_PAUSE_NS);
+    }
+}
+
+static void print_choice(const struct config_node *self)
+{
+    char text[OWN_ADDRESS_TEXT_BYTES];
+    if (self->host_address_count > 1) {
+        fprintf(stderr,
+                "the host %s has several addresses here. Node %u uses %s. If the other machines "
+                "find another one, give this machine's name only that one in /etc/hosts\n",
+                self->host, self->id, own_address_describe(self, text));
+    }
+}
+
 int start_find_addresses(struct config *file,
                          const struct node_config *config,
                          uint64_t wait_ns,
@@ -60,9 +93,12 @@ int start_find_addresses(struct config *file,
     uint64_t end_ns = clock_now_ns() + wait_ns;
     for (bool is_first = true;; is_first = false) {
         int result = config_host_resolve_anew(file, config->file_path, fault);
+        own_address_choose(file);
         bool may_be_stale =
             is_name_unusable(config) || config_host_may_be_stale(file) || is_family_open(config);
         if (!may_be_stale || clock_now_ns() >= end_ns) {
+            print_choice(config->self);
+            await_own_ipv6(config);
             return result;
         }
         if (is_first) {

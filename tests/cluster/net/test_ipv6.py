@@ -1,4 +1,5 @@
 """Nodes, clients and commands over IPv6, and addresses in 240.0.0.0/4."""
+import errno
 import json
 import os
 import pathlib
@@ -33,6 +34,11 @@ with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as out:
         out.sendmsg([frame], [(socket.IPPROTO_IPV6, socket.IPV6_PKTINFO, source)], 0,
                     (host, int(port)))
 """
+
+
+def anonymous_kib(node):
+    status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
+    return int(re.search(r"RssAnon:\s+(\d+)", status)[1])
 
 
 class Case(ipv6.Case):
@@ -217,7 +223,7 @@ class Routed(Case):
         made.wait_healthy()
         self.assertEqual(made.read("--linearizable", "--node", 1), [b"early"])
 
-    def test_many_senders_displace_neither_members_nor_a_client_with_a_key(self):
+    def test_many_senders_take_no_memory_and_displace_no_member_or_client(self):
         net = self.hosts(3)
         made = self.cluster(net=net)
         before = self.run_all(made)
@@ -226,6 +232,7 @@ class Routed(Case):
         writer.put(b"before")
         made.wait(lambda: len(writer.lines) == 1, "the first record is appended")
         writer.process.send_signal(signal.SIGSTOP)  # Its frames would keep its address recent.
+        resident_kib = anonymous_kib(leader)
         net.do(net[ipv6.ROUTER], ["sysctl", "-qw", "net.ipv6.ip_nonlocal_bind=1"], "")
         net.do(net[ipv6.ROUTER], [sys.executable, "-c", SENDERS, "fd78",
                                   net.host(f"n{leader.number}"), "7001", made.id], "")
@@ -233,9 +240,51 @@ class Routed(Case):
         writer.put(b"after")
         self.assertEqual(writer.end(), (0, ""))
         self.assertGreater(self.counter(made, leader, "port.rx_frames"), 150000)
+        self.assertLess(anonymous_kib(leader) - resident_kib, 1024)  # Under 7 bytes a sender.
         self.assertEqual(self.counter(made, leader, "seal.rx_unknown_session"), 0)
         self.assertEqual([node["term"] for node in made.wait_healthy()["nodes"]],
                          [node["term"] for node in before["nodes"]])
+
+
+@harness.part("network")
+class Causes(Case):
+    def checked_again(self, net, name, host):
+        """The host adds the address, and the kernel looks for a duplicate."""
+        net.do(net[name], ["sysctl", "-qw", "net.ipv6.conf.eth0.accept_dad=1",
+                           "net.ipv6.conf.eth0.dad_transmits=2"], "")
+        net.ip(name, f"address delete {net.host(name)}/128 dev eth0",
+               f"address add {host}/128 dev eth0")
+
+    def test_a_node_waits_for_a_tentative_address(self):
+        net = self.hosts(1)
+        made = self.cluster(1, net=net)
+        made.format()
+        self.checked_again(net, "n1", net.host("n1"))
+        made.start()
+        self.passes_records(made)
+
+    def test_a_node_names_a_duplicate_address(self):
+        net = self.hosts(1)
+        made = self.cluster(1, net=net)
+        made.format()
+        net.ip("home", f"address add {net.host('n1')}/128 dev eth0")
+        self.checked_again(net, "n1", net.host("n1"))
+        done = thole("start", "-c", made[1].path, "--node", "1", place=net["n1"])
+        self.assert_exit(done, 4)
+        self.assertIn("is a duplicate", done.stderr)
+
+    def test_clients_name_a_missing_route_until_it_is_back(self):
+        net = self.hosts(1)
+        made = self.cluster(1, net=net)
+        made.format()
+        calls = [["append", "--timeout", "300ms"], ["status"], ["net", "stat"]]
+        for verb, is_named in ("delete", True), ("add", False):
+            net.ip("home", f"route {verb} ::/0 via {ipv6.ROUTER_ADDRESS} dev eth0")
+            for call in calls:
+                done = thole(*call, "-c", made.path, input="a", place=made.place)
+                said = " ".join((done.stdout + done.stderr).split())
+                self.assertEqual(os.strerror(errno.ENETUNREACH) in said, is_named, said)
+                self.assertEqual("thole start" in said, not is_named, said)
 
 
 @harness.part("network")
@@ -247,7 +296,7 @@ class Names(Case):
 
     def with_names(self, place, hosts="hosts"):
         pathlib.Path(self.path("nsswitch.conf")).write_text("hosts: files\n")
-        script = ('mount --bind "$1/$2" /etc/hosts && '
+        script = ('export RESOLV_MULTI=on && mount --bind "$1/$2" /etc/hosts && '
                   'mount --bind "$1/nsswitch.conf" /etc/nsswitch.conf && shift 2 && exec "$@"')
         return Place([*place.prefix, "unshare", "--mount", "sh", "-c", script, "sh", self.folder,
                       hosts])
@@ -269,6 +318,55 @@ class Names(Case):
 
     def rows(self, net, *hosts):
         return "".join(f"{net.host(host)} n{number}.test\n" for number, host in enumerate(hosts, 1))
+
+    def with_bridges(self, net, made):
+        """Each node finds a second, lower address for its own name."""
+        for node in made.nodes:
+            name = f"n{node.number}"
+            net.ip(name, "address add fd00::1/128 dev lo")
+            pathlib.Path(self.path(name)).write_text(
+                self.rows(net, "n1", "n2", "n3") + f"fd00::1 {name}.test\n")
+            node.place = self.with_names(net[name], name)
+
+    def test_a_node_serves_on_the_address_that_its_peers_find(self):
+        net = self.hosts(3)
+        made = self.named(net)
+        self.publish(self.rows(net, "n1", "n2", "n3"))
+        self.with_bridges(net, made)
+        choice = f"{net.host('n1')}, and not fd00::1"
+        done = thole("doctor", "-c", made[1].path, "--node", "1", place=made[1].place)
+        self.assertIn(choice, " ".join(done.stdout.split()))
+        made.start()
+        self.passes_records(made)
+        self.assertIn(choice, made[1].said())
+        made.wait_healthy()
+        self.assert_exit(thole("check", "-c", made[1].path, "--node", "1", place=made[1].place), 0)
+
+    def test_a_node_keeps_the_address_at_which_it_has_committed(self):
+        """Its kernel sends from another one."""
+        net = self.hosts(3)
+        made = self.named(net)
+        served = f"{net.prefix('n1')}::1"
+        net.ip("n1", f"address add {served}/128 dev eth0 preferred_lft 0")
+        made[1].address = f"[{served}]:7001"
+        rows = self.rows(net, "n1", "n2", "n3")
+        self.publish(rows.replace(net.host("n1"), served))
+        made.start()
+        self.passes_records(made)
+        made.wait_healthy()
+        made[1].stop()
+        self.publish(f"{served} n1.test\n" + rows)
+        made[1].start()
+        made.wait_healthy()
+        self.assertIn(f"uses {served}, and not", made[1].said())
+
+    def test_a_client_names_the_address_and_family_of_a_silent_host(self):
+        net = self.hosts(3)
+        made = self.named(net)
+        self.publish(self.rows(net, "n1", "n2"))
+        done = thole("append", "-c", made.path, "--timeout", "300ms", input="a", place=made.place)
+        self.assertIn(f"n1.test:7001 (IPv6 {net.host('n1')})", done.stderr)
+        self.assertIn("n3.test:7001 (not found)", done.stderr)
 
     def test_nodes_and_a_client_find_hosts_that_appear_and_move(self):
         net = self.hosts(4)

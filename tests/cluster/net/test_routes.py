@@ -100,6 +100,16 @@ class Routes(EthernetCase):
                     "dev", "eth0", "onlink", "table", "7")
         self.check(made)
 
+    def test_a_route_through_an_ipv6_gateway_is_named(self):
+        made = self.two_subnets()
+        self.ip("n1", "address", "add", made[1].address.split(":")[0], "dev", "eth0")
+        self.net["n1"].run("sysctl", "-qw", "net.ipv6.conf.eth0.disable_ipv6=0")
+        self.ip("n1", *"route add 10.78.0.0/24 via inet6 fe80::9 dev eth0".split())
+        made[1].start("--net", "af_xdp:eth0")
+        made.wait(lambda: all(f"reach node {peer}" in made[1].said() for peer in (2, 3)),
+                  "both peers are reported")
+        self.assertEqual(re.findall(r"reach node (\d).*IPv6 gateway", made[1].said()), ["3"])
+
     def mac(self, host):
         return re.search(r"link/ether (\S+)", self.link(host))[1]
 

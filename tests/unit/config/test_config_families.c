@@ -78,7 +78,7 @@ static void multicast_address_keeps_only_its_own_node_from_serving(void **state)
 {
     (void)state;
     static const char *const addresses[] = {"224.0.0.1:1", "239.255.0.1:1", "255.255.255.255:1"};
-    const struct host_search search = {config_host_resolve, config_hosts_in_turn};
+    const struct host_search search = {config_host_list, config_hosts_in_turn};
     for (size_t i = 0; i < sizeof addresses / sizeof addresses[0]; i++) {
         assert_int_equal(parse("[node 2]\naddress = ", "10.0.0.1:1", addresses[i]), 0);
         assert_int_equal(config_host_resolve_all(&config, "c.ini", search, &fault), 0);
@@ -121,8 +121,9 @@ static uint32_t ipv6_lookup_count;
 
 /* The first letter of a name says what it has: 4, 6, both, or none. With `t` no server answers.
  * `l` is like localhost, and `d` has IPv6 and the loopback address that Debian gives a machine. */
-static int resolve_by_letter(const char *host, struct ip_address known, struct ip_address *ip)
+static int resolve_by_letter(const char *host, struct ip_address known, struct host_addresses *list)
 {
+    struct ip_address *ip = list->ips;
     bool is_ipv6 = ip_is_v6(known);
     ipv6_lookup_count += is_ipv6;
     if (host[0] == 'l' || (host[0] == 'd' && !is_ipv6)) {

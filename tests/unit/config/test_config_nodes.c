@@ -12,8 +12,9 @@
 
 /* The resolver of these tests. It knows db1.example and db2. */
 static uint32_t resolve_count;
-static int resolve_some(const char *host, struct ip_address known, struct ip_address *ip)
+static int resolve_some(const char *host, struct ip_address known, struct host_addresses *list)
 {
+    struct ip_address *ip = list->ips;
     assert_true(ip_equal(known, HOST_ANY_IPV4));
     resolve_count++;
     *ip = ip_from_v4(strcmp(host, "db1.example") == 0 ? 0x0a000001
@@ -60,8 +61,9 @@ static void host_that_is_not_found_does_not_affect_others(void **state)
 
 static pthread_barrier_t both_lookups;
 
-static int resolve_together(const char *host, struct ip_address known, struct ip_address *ip)
+static int resolve_together(const char *host, struct ip_address known, struct host_addresses *list)
 {
+    struct ip_address *ip = list->ips;
     (void)known;
     (void)pthread_barrier_wait(&both_lookups);
     *ip = ip_from_v4(0x0a000002);
