@@ -1,6 +1,4 @@
-/* batcher_internal.h: what batcher.c (requests and entries) shares with batcher_frames.c
- * (frames of requests), batcher_early.c (early replies), batcher_large.c (large batches) and
- * batcher_session.c (sessions). No other file includes it. */
+/* batcher_internal.h: what the files of the batcher share. No other file includes it. */
 #ifndef ENGINE_REPLICA_REQUESTS_BATCHER_INTERNAL_H
 #define ENGINE_REPLICA_REQUESTS_BATCHER_INTERNAL_H
 
@@ -12,10 +10,6 @@ struct batcher_need {
     uint32_t session_records;
 };
 
-/* The room for the records, or for their refusal, which is larger than the smallest record. A large
- * request needs an empty entry. */
-struct batcher_need batcher_request_need(const struct wire_request *request);
-
 /* The room for a registration, and for the records that end idle sessions. An END needs less. */
 static inline struct batcher_need batcher_open_need(void)
 {
@@ -24,32 +18,9 @@ static inline struct batcher_need batcher_open_need(void)
                                  .session_records = SESSIONS_REPLACED_MAX + 1};
 }
 
+/* ---- batcher.c ---- */
+
 bool batcher_has_room(const struct batcher *batcher, struct batcher_need need);
-
-/* Decide about all records of a complete, checked request. `records` may be NULL if none is new, or
- * if this node accepts no requests now. For a placed request `records` is the entry that holds
- * them. For a large request, only the next portion is appended. */
-void batcher_decide(struct batcher *batcher,
-                    const struct replica_context *context,
-                    const struct client_request *request,
-                    const uint8_t *records);
-
-/* Process a frame of kind OPEN, which opens a session. Returns false as batcher_request() does. */
-MUST_USE bool batcher_open(struct batcher *batcher,
-                           const struct replica_context *context,
-                           const struct wire_frame *frame,
-                           struct nic_address from);
-
-/* Process a frame of kind END, which ends a session. Returns false as batcher_request() does. */
-MUST_USE bool batcher_end(struct batcher *batcher,
-                          const struct replica_context *context,
-                          const struct wire_frame *frame,
-                          struct nic_address from);
-
-/* Refuse a whole request at once. */
-void batcher_refuse_request(const struct replica_context *context,
-                            const struct client_request *request,
-                            enum wire_status status);
 
 /* Returns WIRE_OK if this node leads, accepts requests now, and has the room in the open entry.
  * Otherwise returns the status of the refusal. */
@@ -86,6 +57,41 @@ enum wire_status batcher_open_renewal(struct batcher *batcher,
 void batcher_put_record(struct batcher *batcher,
                         const struct record_header *header,
                         const void *payload);
+
+/* ---- batcher_decide.c ---- */
+
+/* The room for the records, or for their refusal, which is larger than the smallest record. A large
+ * request needs an empty entry. */
+struct batcher_need batcher_request_need(const struct wire_request *request);
+
+/* Decide about all records of a complete, checked request. `records` may be NULL if none is new, or
+ * if this node accepts no requests now. For a placed request `records` is the entry that holds
+ * them. For a large request, only the next portion is appended. */
+void batcher_decide(struct batcher *batcher,
+                    const struct replica_context *context,
+                    const struct client_request *request,
+                    const uint8_t *records);
+
+/* Refuse a whole request at once. */
+void batcher_refuse_request(const struct replica_context *context,
+                            const struct client_request *request,
+                            enum wire_status status);
+
+/* ---- batcher_session.c ---- */
+
+/* Process a frame of kind OPEN, which opens a session. Returns false as batcher_request() does. */
+MUST_USE bool batcher_open(struct batcher *batcher,
+                           const struct replica_context *context,
+                           const struct wire_frame *frame,
+                           struct nic_address from);
+
+/* Process a frame of kind END, which ends a session. Returns false as batcher_request() does. */
+MUST_USE bool batcher_end(struct batcher *batcher,
+                          const struct replica_context *context,
+                          const struct wire_frame *frame,
+                          struct nic_address from);
+
+/* ---- batcher_replies.c ---- */
 
 /* Send a reply now. */
 void batcher_answer(const struct replica_context *context, const struct batcher_run *run);
