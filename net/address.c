@@ -75,7 +75,7 @@ static bool read_any(const char *text, struct reading *reading)
     for (const char *c = text; *c != '\0'; c++) {
         colon_count += *c == ':';
     }
-    bool is_ipv6 = *text == '[' || strstr(text, "::") != NULL || colon_count > 2;
+    bool is_ipv6 = *text == '[' || strstr(text, "::") != nullptr || colon_count > 2;
     return is_ipv6 ? read_ipv6(text, reading) : read_ipv4(text, reading);
 }
 

@@ -9,8 +9,8 @@
  * can have the address. `0.0.0.0` and `::` are accepted. */
 MUST_USE bool nic_address_parse(const char *text, struct nic_address *address);
 
-/* Why no node can have the address in `text`, as the end of a sentence; NULL: nothing is wrong with
- * it, or it does not resemble an IP address. */
+/* Why no node can have the address in `text`, as the end of a sentence; nullptr: nothing is wrong
+ * with it, or it does not resemble an IP address. */
 const char *nic_address_objection(const char *text, bool needs_port);
 
 #endif

@@ -18,13 +18,13 @@
 /* A text while it is divided into a spec and an address. */
 struct parts {
     char spec[NIC_SPEC_BYTES];
-    const char *address; /* Within the text. NULL: it has none. */
+    const char *address; /* Within the text. nullptr: it has none. */
     size_t address_bytes;
 };
 
 bool client_port_is_blank(const char *text)
 {
-    return text == NULL || text[strspn(text, BLANKS)] == '\0';
+    return text == nullptr || text[strspn(text, BLANKS)] == '\0';
 }
 
 /* Add a field of the text, which followed `separator`. The kind and the options may have any case,
@@ -33,7 +33,7 @@ static bool add_field(struct parts *parts, const char *separator, const char *fi
 {
     size_t name_bytes = strlen(ADDRESS_OPTION);
     if (*separator == ',' && strncasecmp(field, ADDRESS_OPTION, name_bytes) == 0) {
-        bool is_first = parts->address == NULL;
+        bool is_first = parts->address == nullptr;
         parts->address = field + name_bytes;
         parts->address_bytes = bytes - name_bytes;
         return is_first;
@@ -57,7 +57,7 @@ static bool divide(const char *text, struct parts *parts)
         text += strspn(text, BLANKS);
         size_t bytes = strcspn(text, *separator == '\0' ? ":," : ",");
         const char *end = text + bytes;
-        while (bytes > 0 && strchr(BLANKS, text[bytes - 1]) != NULL) {
+        while (bytes > 0 && strchr(BLANKS, text[bytes - 1]) != nullptr) {
             bytes--;
         }
         if (!add_field(parts, separator, text, bytes)) {
@@ -79,7 +79,7 @@ static bool read_address(const struct parts *parts, uint32_t *ipv4)
     return is_valid && *ipv4 >> 24 != 0 && !ip_is_group(ip);
 }
 
-/* Returns what is wrong with the text, or NULL. */
+/* Returns what is wrong with the text, or nullptr. */
 static const char *parse(const char *text, struct client_port_config *config)
 {
     struct parts parts = {0};
@@ -88,16 +88,16 @@ static const char *parse(const char *text, struct client_port_config *config)
         return "is no port of a client. Give " FORM;
     }
     if (config->spec.kind == NIC_UDP) {
-        return parts.address == NULL ? NULL : "uses the kernel's address. Remove ,address=";
+        return parts.address == nullptr ? nullptr : "uses the kernel's address. Remove ,address=";
     }
-    if (parts.address != NULL && !read_address(&parts, &config->ipv4)) {
+    if (parts.address != nullptr && !read_address(&parts, &config->ipv4)) {
         return "has a wrong address. Give the IPv4 address of one host, without a port or a "
                "prefix length, as in ,address=10.0.0.9";
     }
     if (config->ipv4 == 0 && nic_kind_is_direct(config->spec.kind)) {
         config->ipv4 = LINK_IPV4;
     }
-    return config->ipv4 != 0 ? NULL
+    return config->ipv4 != 0 ? nullptr
                              : "lacks the client's address. Add ,address=A.B.C.D with a free "
                                "address of the nodes' network, which no kernel has";
 }
@@ -109,7 +109,7 @@ int client_port_parse(const char *text,
 {
     text = client_port_is_blank(text) ? "udp" : text + strspn(text, BLANKS);
     const char *mistake = parse(text, config);
-    if (mistake == NULL) {
+    if (mistake == nullptr) {
         return 0;
     }
     size_t bytes = strcspn(text, "\r\n");

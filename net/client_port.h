@@ -30,8 +30,8 @@ struct client_port_config {
 };
 
 /* Set `spec` from `text`, and `ipv4` if the text has an address. memif and vhost get a default
- * address if `ipv4` is 0. NULL and a blank text stand for udp. `source` names the text in messages.
- * Returns 0, or -EINVAL with `fault` set. */
+ * address if `ipv4` is 0. nullptr and a blank text stand for udp. `source` names the text in
+ * messages. Returns 0, or -EINVAL with `fault` set. */
 MUST_USE int client_port_parse(const char *text,
                                const char *source,
                                struct client_port_config *config,

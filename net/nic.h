@@ -42,7 +42,7 @@ struct nic_frame {
 struct nic_send {
     struct nic_address to;
     const uint8_t *head;
-    const uint8_t *body; /* NULL when body_bytes is 0. */
+    const uint8_t *body; /* nullptr when body_bytes is 0. */
     uint32_t head_bytes;
     uint32_t body_bytes;
     bool is_repeat; /* A retransmission after a suspected loss. It goes alone. */
@@ -106,15 +106,15 @@ struct nic {
     bool link_is_down;       /* At the latest check. Ports without a link never set it. */
     bool shares_device;      /* It is one of several queues of a port. */
     bool signals_late;       /* See nic_signals_late(). */
-    struct capture *capture; /* NULL: no capture. */
+    struct capture *capture; /* nullptr: no capture. */
     struct nic_send_error send_error;
-    struct nic *inner; /* The port that this layer wraps; NULL: it is no layer. */
+    struct nic *inner; /* The port that this layer wraps; nullptr: it is no layer. */
 };
 
 /* The port itself, also behind a layer. It has the counters, the link and the capture. */
 static inline struct nic *nic_device(struct nic *nic)
 {
-    return nic->inner != NULL ? nic->inner : nic;
+    return nic->inner != nullptr ? nic->inner : nic;
 }
 
 /* Receive up to `frames_max` frames, 1 to RX_BURST_MAX. Returns their number. */
@@ -185,7 +185,7 @@ static inline bool nic_signals_late(struct nic *nic)
  * three functions. */
 static inline bool nic_is_shared(struct nic *nic)
 {
-    return nic_device(nic)->ops->has_frame != NULL;
+    return nic_device(nic)->ops->has_frame != nullptr;
 }
 
 /* Poll such a port, and return whether nic_rx_burst() would find a frame. */
@@ -198,13 +198,14 @@ static inline bool nic_has_frame(struct nic *nic)
 static inline int nic_begin_sleep(struct nic *nic)
 {
     struct nic *device = nic_device(nic);
-    return device->ops->begin_sleep != NULL ? device->ops->begin_sleep(device) : nic_wait_fd(nic);
+    return device->ops->begin_sleep != nullptr ? device->ops->begin_sleep(device)
+                                               : nic_wait_fd(nic);
 }
 
 static inline void nic_end_sleep(struct nic *nic)
 {
     struct nic *device = nic_device(nic);
-    if (device->ops->end_sleep != NULL) {
+    if (device->ops->end_sleep != nullptr) {
         device->ops->end_sleep(device);
     }
 }

@@ -135,7 +135,7 @@ static bool device_read(const char *text, size_t bytes, struct nic_spec *spec)
         (is_interface && bytes >= INTERFACE_NAME_BYTES)) {
         return false;
     }
-    if (!is_printable(text, bytes) || (is_interface && memchr(text, '/', bytes) != NULL)) {
+    if (!is_printable(text, bytes) || (is_interface && memchr(text, '/', bytes) != nullptr)) {
         return false;
     }
     memcpy(spec->device, text, bytes);

@@ -41,7 +41,7 @@ struct disk_ops {
     uint32_t (*poll)(struct disk *disk, struct disk_done *done, uint32_t done_max);
     int (*wait_fd)(const struct disk *disk);
     void (*close)(struct disk *disk);
-    void (*prefetch)(struct disk *disk); /* NULL, unless the CPU copies the bytes. */
+    void (*prefetch)(struct disk *disk); /* nullptr, unless the CPU copies the bytes. */
 };
 
 /* First member of every implementation. */
@@ -61,7 +61,7 @@ struct disk {
     uint64_t written_bytes;           /* Of all writes that were submitted. */
     uint64_t submit_ns;               /* Time spent in submits that can block. */
     _Atomic uint64_t submit_since_ns; /* When the current submit began; 0: there is none. */
-    /* The injected delay of a slow disk; NULL: another kind of disk. */
+    /* The injected delay of a slow disk; nullptr: another kind of disk. */
     const _Atomic uint64_t *delay_ns;
 };
 
@@ -102,7 +102,7 @@ static inline uint32_t disk_poll(struct disk *disk, struct disk_done *done, uint
 /* Begin to load the place of the next write into the CPU's cache, if the disk is in memory. */
 static inline void disk_prefetch(struct disk *disk)
 {
-    if (disk->ops->prefetch != NULL) {
+    if (disk->ops->prefetch != nullptr) {
         disk->ops->prefetch(disk);
     }
 }
@@ -116,7 +116,8 @@ static inline int disk_wait_fd(const struct disk *disk)
 /* Whether writes are delayed on purpose (storage/disks/disk_slow.h). */
 static inline bool disk_is_slowed(const struct disk *disk)
 {
-    return disk->delay_ns != NULL && atomic_load_explicit(disk->delay_ns, memory_order_relaxed) > 0;
+    return disk->delay_ns != nullptr &&
+           atomic_load_explicit(disk->delay_ns, memory_order_relaxed) > 0;
 }
 
 /* Close a disk on which no request is in flight. */

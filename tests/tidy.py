@@ -129,6 +129,12 @@ CONDITIONALS_ALLOWED = {'engine/client/thole.h': '__cplusplus'}
 MACROS_ALLOWED = ['SIM_TRACE', 'FORMAT_PATH']
 MACROS_OF_TABLES = 'engine/tools/common/option.h'  # A function cannot initialize a static table.
 
+# Users compile these, also with older compilers.
+C11_SOURCES = ['engine/client/thole.h', 'engine/client/thole_callers.h', 'engine/examples/*']
+BEFORE_C23 = [
+    (r'\bNULL\b', 'nullptr, not NULL'),
+]
+
 # A function that may set a fault returns 0, a count or -errno; or an object or NULL; or nothing.
 FAULT_FUNCTION = re.compile(r'^(\w[\w *]*?[ *\n])(\w+)\([^;{}]*(?<!const )struct fault \*[^;{}]*'
                             r'\)\n\{\n((?:.*\n)*?)\}', re.M)
@@ -509,6 +515,13 @@ def check_macros(tree):
                       f'{match.group(1)}(): an inline function, not a macro')
 
 
+def check_c23(tree):
+    for source in tree.sources:
+        for pattern, what in [] if matches(source.path, C11_SOURCES) else BEFORE_C23:
+            for match in re.finditer(pattern, source.code, re.M):
+                tree.find('c23', source.path, line_of(source.code, match.start()), what)
+
+
 def guard_of(path):
     return re.sub(r'\W', '_', path).upper()
 
@@ -631,8 +644,8 @@ def check_test_imports(tree):
 CHECKS = [check_top_level, check_layers, check_include_gates,
           check_pure_includes, check_pure_calls, check_pure_state, check_allocation,
           check_function_length, check_nesting, check_file_length, check_columns,
-          check_white_space, check_macros, check_conditionals, check_contract, check_typedefs,
-          check_words, check_retired_words, check_paths, check_links,
+          check_white_space, check_macros, check_c23, check_conditionals, check_contract,
+          check_typedefs, check_words, check_retired_words, check_paths, check_links,
           check_test_imports, check_errors]
 
 

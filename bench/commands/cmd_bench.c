@@ -60,9 +60,9 @@ static int bench_check(void *arguments, struct fault *fault)
 static int bench_run(void *arguments)
 {
     const struct options *options = arguments;
-    bool has_nodes = options->config_path != NULL || options_bench_starts_nodes(options);
+    bool has_nodes = options->config_path != nullptr || options_bench_starts_nodes(options);
     const struct system *of_thole = has_nodes ? &system_nodes : &system_local;
-    return run_execute(options->target != NULL ? &system_other : of_thole, options, "bench run");
+    return run_execute(options->target != nullptr ? &system_other : of_thole, options, "bench run");
 }
 
 const struct command command_bench_run = {

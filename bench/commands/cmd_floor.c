@@ -18,8 +18,8 @@ read_address(const struct option_row *row, const char *text, void *address, stru
         return 0;
     }
     const char *objection = nic_address_objection(text, true);
-    return objection != NULL ? option_refuse(fault, "is unusable: %s", objection)
-                             : option_refuse(fault, "is no address such as 10.0.0.1:7000");
+    return objection != nullptr ? option_refuse(fault, "is unusable: %s", objection)
+                                : option_refuse(fault, "is no address such as 10.0.0.1:7000");
 }
 
 static const struct option_row common_options[] = {
@@ -52,7 +52,7 @@ static const struct option_row port_options[] = {
 };
 
 static const struct option_row net_options[] = {
-    {"serve", NULL,
+    {"serve", nullptr,
      "Run the server alone, at --address, until SIGTERM or for --duration; --net is then one port, "
      "as for a node",
      OPTION_SWITCH(struct floor_options, serves)},

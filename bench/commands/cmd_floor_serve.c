@@ -16,7 +16,7 @@ struct serve_arguments {
     uint8_t node;
     struct floor_addresses servers;
     struct nic_spec net;
-    const char *folder; /* NULL: the node's data. */
+    const char *folder; /* nullptr: the node's data. */
     enum idle_mode idle;
     int cpu;
     struct option_words eal;
@@ -72,7 +72,7 @@ static int configure(const struct serve_arguments *arguments,
         return fault_set(fault, FAULT_USAGE, "--node: %.256s has no [node %u]", arguments->path,
                          arguments->node);
     }
-    const char *folder = arguments->folder != NULL ? arguments->folder : node->data;
+    const char *folder = arguments->folder != nullptr ? arguments->folder : node->data;
     struct disk_device device = {.interrupt_cpu = -1};
     if (floor.durable) {
         struct stat status;
@@ -94,7 +94,7 @@ static int configure(const struct serve_arguments *arguments,
                  .idle = arguments->idle,
                  .common_cpu = cpu >= 0 ? -1 : polling_thread_common_cpu(device.interrupt_cpu),
                  .exclusive_core =
-                     poll_loop_cpu_is_own(cpu, false, floor.durable ? &device : NULL)},
+                     poll_loop_cpu_is_own(cpu, false, floor.durable ? &device : nullptr)},
     };
     if (node->listen.port != 0 && arguments->net.kind == NIC_UDP &&
         ip_equal(floor.addresses[floor.leader].ip, node->address.ip)) {
@@ -122,7 +122,7 @@ static int serve_run(void *context)
                 nic_kind_name(arguments->net.kind), (long)getpid());
     }
     while (code == 0 && *interrupted == 0) {
-        (void)poll(NULL, 0, NAP_MS); /* A signal ends it. */
+        (void)poll(nullptr, 0, NAP_MS); /* A signal ends it. */
     }
     floor_server_close(&server);
     return code == 0 ? 0 : command_fail(&fault);

@@ -104,7 +104,7 @@ static uint32_t send_echoes(struct echo_client *client, uint32_t frame_bytes, ui
     return count;
 }
 
-/* Receive answers, and record their latency unless `latency` is NULL. Some servers, such as
+/* Receive answers, and record their latency unless `latency` is nullptr. Some servers, such as
  * dpdk-testpmd, return the frame unchanged: that is an answer too. Returns the number of frames. */
 static uint32_t receive_answers(struct echo_client *client, struct histogram *latency)
 {
@@ -121,7 +121,7 @@ static uint32_t receive_answers(struct echo_client *client, struct histogram *la
         if (client->ids[slot] != frame.id || frame.id == 0) {
             continue; /* It was counted as lost. */
         }
-        if (latency != NULL) {
+        if (latency != nullptr) {
             histogram_record(latency, now_ns - client->began_ns[slot]);
         }
         client->ids[slot] = 0;
@@ -152,7 +152,7 @@ bool echo_connect(struct echo_client *client, uint64_t wait_ns)
     while (now_ns - begin_ns < wait_ns && *client->interrupted == 0) {
         (void)drop_lost(client, now_ns, WAIT_NS);
         (void)send_echoes(client, FLOOR_FRAME_BYTES_MIN, 1);
-        uint32_t work = receive_answers(client, NULL);
+        uint32_t work = receive_answers(client, nullptr);
         if (client->in_flight == 0) {
             return true;
         }

@@ -125,7 +125,7 @@ int floor_serve_echoes(const struct floor_options *options, struct fault *fault)
     uint64_t begin_ns = clock_now_ns();
     while (*options->interrupted == 0 &&
            (options->duration_ns == 0 || clock_now_ns() - begin_ns < options->duration_ns)) {
-        (void)poll(NULL, 0, SERVER_NAP_MS); /* A signal ends it. */
+        (void)poll(nullptr, 0, SERVER_NAP_MS); /* A signal ends it. */
     }
     close_all();
     fprintf(stderr, "answered %" PRIu64 " frames\n", server.answered);

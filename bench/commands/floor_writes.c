@@ -28,7 +28,7 @@ static void measure_row(struct floor_disk *disk,
 {
     ASSERT(row->depth <= FLOOR_DEPTH_MAX);
     struct idle idle;
-    idle_init(&idle, options->idle, NULL, 0, false);
+    idle_init(&idle, options->idle, nullptr, 0, false);
     uint32_t in_flight = 0;
     uint64_t begin_ns = clock_now_ns();
     uint64_t now_ns = begin_ns;
@@ -64,7 +64,7 @@ static int measure_file(const struct floor_options *options,
     if (mem_open_huge(&mem, floor_payload_memory_bytes()) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the floor");
     }
-    struct floor_disk *disk = NULL;
+    struct floor_disk *disk = nullptr;
     if (disk_file_create(path, FILE_BYTES, fault) != 0 ||
         floor_disk_open(&disk, path, -1, fault) != 0) {
         mem_close(&mem);

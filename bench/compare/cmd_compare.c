@@ -33,9 +33,9 @@ read_conditions(const struct option_row *row, const char *list, void *findings, 
     (void)row;
     int result = 0;
     char *copy = strdup(list);
-    ASSERT(copy != NULL);
+    ASSERT(copy != nullptr);
     const char *text = copy;
-    for (char *comma = strchr(copy, ','); comma != NULL && result == 0;
+    for (char *comma = strchr(copy, ','); comma != nullptr && result == 0;
          comma = strchr(comma + 1, ',')) {
         if (isdigit((unsigned char)comma[1]) == 0) {
             *comma = '\0';
@@ -75,12 +75,12 @@ static const struct option_row compare_options[] = {
      "limit the change from A to B, 'p99.9>500us' limits B itself. Repeat the flag for several "
      "conditions, or put commas between them",
      OPTION_READ(struct compare, findings, read_conditions)},
-    {"significant", NULL,
+    {"significant", nullptr,
      "A condition such as 'p99>+10%' fails only if the difference is also significant (p <= 0.05). "
      "Needs at least 4 valid runs on each side. Limits on B itself apply as without it",
      OPTION_SWITCH(struct compare, findings.significant)},
     OPTION_JSON(struct compare, json),
-    {NULL, "A B", OPTION_WORDS(struct compare, paths)},
+    {nullptr, "A B", OPTION_WORDS(struct compare, paths)},
     {0},
 };
 
@@ -109,7 +109,7 @@ static void evaluate(struct findings *findings, const struct comparison *compari
             count_outcome(findings, condition, &comparison->pairs[pair]);
         }
         if (!comparison->is_possible) {
-            count_outcome(findings, condition, NULL);
+            count_outcome(findings, condition, nullptr);
         }
     }
     const struct saved_runs *candidate = &comparison->sides[SIDE_B];

@@ -33,41 +33,43 @@ static bool agree(const struct saved_group *a, const struct saved_group *b, uint
 
 bool pair_is_compared(const struct pair *pair)
 {
-    return pair->groups[SIDE_A] != NULL && pair->groups[SIDE_A]->valid_count > 0 &&
-           pair->groups[SIDE_B] != NULL && pair->groups[SIDE_B]->valid_count > 0;
+    return pair->groups[SIDE_A] != nullptr && pair->groups[SIDE_A]->valid_count > 0 &&
+           pair->groups[SIDE_B] != nullptr && pair->groups[SIDE_B]->valid_count > 0;
 }
 
 bool pair_has_one_load(const struct pair *pair)
 {
-    return pair->groups[SIDE_A] != NULL && pair->groups[SIDE_B] != NULL &&
+    return pair->groups[SIDE_A] != nullptr && pair->groups[SIDE_B] != nullptr &&
            agree(pair->groups[SIDE_A], pair->groups[SIDE_B], TRAITS_LOAD);
 }
 
 const struct saved_group *pair_group(const struct pair *pair)
 {
-    return pair->groups[pair->groups[SIDE_B] != NULL ? SIDE_B : SIDE_A];
+    return pair->groups[pair->groups[SIDE_B] != nullptr ? SIDE_B : SIDE_A];
 }
 
 /* ---- Pairing. Each group begins as a pair of its own. ---- */
 
-/* The only pair that has `side` alone and agrees with `group`; NULL if there are none or several.
+/* The only pair that has `side` alone and agrees with `group`; nullptr if there are none or
+ * several.
  */
 static struct pair *only_single(struct comparison *comparison,
                                 enum side side,
                                 const struct saved_group *group,
                                 uint32_t set)
 {
-    struct pair *found = NULL;
+    struct pair *found = nullptr;
     uint32_t found_count = 0;
     for (uint32_t i = 0; i < comparison->pair_count; i++) {
         struct pair *pair = &comparison->pairs[i];
-        if (pair->groups[side] != NULL && pair->groups[side == SIDE_A ? SIDE_B : SIDE_A] == NULL &&
+        if (pair->groups[side] != nullptr &&
+            pair->groups[side == SIDE_A ? SIDE_B : SIDE_A] == nullptr &&
             agree(pair->groups[side], group, set)) {
             found = pair;
             found_count++;
         }
     }
-    return found_count == 1 ? found : NULL;
+    return found_count == 1 ? found : nullptr;
 }
 
 static void join_singles(struct comparison *comparison, uint32_t set)
@@ -75,13 +77,14 @@ static void join_singles(struct comparison *comparison, uint32_t set)
     for (uint32_t i = 0; i < comparison->sides[SIDE_A].group_count; i++) {
         struct pair *pair = &comparison->pairs[i];
         const struct saved_group *group = pair->groups[SIDE_A];
-        if (pair->groups[SIDE_B] != NULL || only_single(comparison, SIDE_A, group, set) == NULL) {
+        if (pair->groups[SIDE_B] != nullptr ||
+            only_single(comparison, SIDE_A, group, set) == nullptr) {
             continue;
         }
         struct pair *other = only_single(comparison, SIDE_B, group, set);
-        if (other != NULL) {
+        if (other != nullptr) {
             pair->groups[SIDE_B] = other->groups[SIDE_B];
-            other->groups[SIDE_B] = NULL;
+            other->groups[SIDE_B] = nullptr;
         }
     }
 }
@@ -111,7 +114,7 @@ static void pair_groups(struct comparison *comparison)
     }
     uint32_t kept_count = 0;
     for (uint32_t i = 0; i < comparison->pair_count; i++) {
-        if (pair_group(&comparison->pairs[i]) != NULL) {
+        if (pair_group(&comparison->pairs[i]) != nullptr) {
             comparison->pairs[kept_count++] = comparison->pairs[i];
         }
     }
@@ -146,7 +149,7 @@ static struct difference differ(const struct pair *pair, const struct metric *me
     struct difference difference = {.p_value = (double)NAN};
     struct sample samples[SIDE_COUNT] = {0};
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
-        if (pair->groups[side] != NULL) {
+        if (pair->groups[side] != nullptr) {
             samples[side] = saved_group_sample(pair->groups[side], metric, false);
         }
         difference.sides[side] = spread_of(samples[side].values, samples[side].count);
@@ -175,7 +178,8 @@ static bool b_is_invalid_more_often(const struct pair *pair)
 {
     const struct saved_group *a = pair->groups[SIDE_A];
     const struct saved_group *b = pair->groups[SIDE_B];
-    if (a == NULL || b == NULL || b->valid_count * a->run_count >= a->valid_count * b->run_count) {
+    if (a == nullptr || b == nullptr ||
+        b->valid_count * a->run_count >= a->valid_count * b->run_count) {
         return false;
     }
     struct sample a_sample = invalidity_sample(a);
@@ -233,7 +237,7 @@ note_side(const struct saved_group *group, enum side side, const char *noun, jso
                                            input_number(result, "verify.unread") > 0;
             doubts[DOUBT_CPU].count += json_is_true(input_at(result, "moved_to_one_cpu"));
             doubts[DOUBT_SENDER].count += json_is_true(input_at(result, "sender_late"));
-            doubts[DOUBT_STALL].count += input_at(result, "p99_set_by.stall") != NULL;
+            doubts[DOUBT_STALL].count += input_at(result, "p99_set_by.stall") != nullptr;
             doubts[DOUBT_KNEE].count += json_is_true(input_at(result, "may_reach_more"));
             doubts[DOUBT_SETTINGS].count += has_assumed_settings(result);
             doubts[DOUBT_RATE].count += json_is_true(input_at(result, "generator_limited"));
@@ -277,7 +281,7 @@ static json_t *make_notes(const struct pair *pair, const char *noun)
 {
     json_t *notes = json_array();
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
-        if (pair->groups[side] == NULL) {
+        if (pair->groups[side] == nullptr) {
             json_array_append_new(notes, json_sprintf("%s has no matching run", side_name(side)));
             return notes;
         }

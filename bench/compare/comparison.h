@@ -29,7 +29,7 @@ struct difference {
 };
 
 struct pair {
-    const struct saved_group *groups[SIDE_COUNT]; /* One is NULL if it has no counterpart. */
+    const struct saved_group *groups[SIDE_COUNT]; /* One is nullptr if it has no counterpart. */
     struct difference differences[METRIC_COUNT];  /* In the order of metrics[]. */
     bool b_is_invalid_more_often; /* Significantly, so its valid runs may be its best ones. */
     json_t *notes; /* Sentences on what limits the comparison, such as another machine. */

@@ -16,7 +16,7 @@
 static bool parse_decimal(const char *text, const char *suffix, double *value)
 {
     const char *end = text + strspn(text, "0123456789.");
-    char *parsed_end = NULL;
+    char *parsed_end = nullptr;
     *value = strtod(text, &parsed_end);
     return end > text && parsed_end == end && strcmp(end + strspn(end, " "), suffix) == 0;
 }
@@ -91,7 +91,7 @@ int condition_parse(struct condition *condition, const char *text, struct fault 
             CONDITION_TEXT_BYTES - 1);
     }
     const char *sign = strpbrk(condition->text, "<>");
-    if (sign == NULL) {
+    if (sign == nullptr) {
         return fault_set(
             fault, FAULT_USAGE,
             "`%s` has neither > nor <. Quote the condition, or the shell takes them for a "
@@ -101,7 +101,7 @@ int condition_parse(struct condition *condition, const char *text, struct fault 
     char name[CONDITION_TEXT_BYTES];
     (void)snprintf(name, sizeof(name), "%.*s", (int)(sign - condition->text), condition->text);
     condition->metric = metric_find(name);
-    if (condition->metric == NULL) {
+    if (condition->metric == nullptr) {
         return refuse_metric(name, fault);
     }
     condition->above = *sign == '>';
@@ -109,10 +109,10 @@ int condition_parse(struct condition *condition, const char *text, struct fault 
     return parse_limit(condition, sign + 1 + condition->or_equal, fault);
 }
 
-/* Returns the reason why the condition cannot be evaluated, or NULL if it can. */
+/* Returns the reason why the condition cannot be evaluated, or nullptr if it can. */
 static json_t *obstacle(const struct condition *condition, const struct pair *pair)
 {
-    if (pair == NULL) {
+    if (pair == nullptr) {
         return json_sprintf("%s needs %ss on both sides", condition->metric->name,
                             condition->metric->kind == SAVED_SWEEP
                                 ? "sweep"
@@ -122,7 +122,7 @@ static json_t *obstacle(const struct condition *condition, const struct pair *pa
     bool needs_a = condition->kind != CONDITION_VALUE;
     for (uint32_t side = needs_a ? SIDE_A : SIDE_B; side < SIDE_COUNT; side++) {
         const struct saved_group *group = pair->groups[side];
-        if (group == NULL) {
+        if (group == nullptr) {
             return json_sprintf("%s has no matching run", side_name(side));
         }
         if (group->valid_count == 0) {
@@ -135,7 +135,8 @@ static json_t *obstacle(const struct condition *condition, const struct pair *pa
                                 group->valid_count, side_name(side), condition->metric->name);
         }
     }
-    return needs_a && !pair_has_one_load(pair) ? json_string("A and B have different loads") : NULL;
+    return needs_a && !pair_has_one_load(pair) ? json_string("A and B have different loads")
+                                               : nullptr;
 }
 
 static bool is_true_in_all(const struct saved_group *group, const char *keys)
@@ -147,17 +148,17 @@ static bool is_true_in_all(const struct saved_group *group, const char *keys)
     return is_true;
 }
 
-/* Returns the reason why a change of the rate could not show a loss of capacity, or NULL. */
+/* Returns the reason why a change of the rate could not show a loss of capacity, or nullptr. */
 static json_t *blindness(const struct condition *condition, const struct pair *pair)
 {
     if (condition->kind == CONDITION_VALUE || condition->metric->unit != METRIC_PER_S) {
-        return NULL;
+        return nullptr;
     }
     const struct saved_group *a = pair->groups[SIDE_A];
     if (condition->metric->kind == SAVED_SWEEP) {
         return is_true_in_all(a, "may_reach_more")
                    ? json_string("the sweep of A did not reach its capacity, so a loss can hide")
-                   : NULL;
+                   : nullptr;
     }
     if (strcmp(input_text(a->runs->object, "config.load", ""), "closed") != 0) {
         return json_string("the throughput of an open loop is its offered rate, not the capacity: "
@@ -166,7 +167,7 @@ static json_t *blindness(const struct condition *condition, const struct pair *p
     return is_true_in_all(a, "generator_limited")
                ? json_string(
                      "the generator limited the throughput of A, so a loss of capacity can hide")
-               : NULL;
+               : nullptr;
 }
 
 /* Whether a value of A and one of B, in this order, meet the condition. */
@@ -187,7 +188,7 @@ static bool detects_difference(const struct condition *condition)
     return condition->kind != CONDITION_VALUE && !is_met(condition, (const double[]){1, 1});
 }
 
-/* Returns the reason why a test of significance would pass a real regression, or NULL. */
+/* Returns the reason why a test of significance would pass a real regression, or nullptr. */
 static json_t *obstacle_to_test(const struct pair *pair)
 {
     const struct saved_group *a = pair->groups[SIDE_A];
@@ -202,7 +203,7 @@ static json_t *obstacle_to_test(const struct pair *pair)
                             b->run_count - b->valid_count, b->run_count,
                             a->run_count - a->valid_count, a->run_count);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A difference that meets a condition is within the noise unless it is significant. */
@@ -261,17 +262,17 @@ struct evaluation condition_evaluate(const struct condition *condition, const st
 {
     bool tested = condition->needs_significance && detects_difference(condition);
     json_t *why = obstacle(condition, pair);
-    if (why == NULL && tested) {
+    if (why == nullptr && tested) {
         why = obstacle_to_test(pair);
     }
-    if (why != NULL) {
+    if (why != nullptr) {
         return (struct evaluation){.outcome = OUTCOME_UNKNOWN, .why = why};
     }
     const struct difference *difference = &pair->differences[condition->metric - metrics];
     double medians[] = {difference->sides[SIDE_A].median, difference->sides[SIDE_B].median};
     if (!is_met(condition, medians)) {
         why = blindness(condition, pair);
-        if (why != NULL) {
+        if (why != nullptr) {
             return (struct evaluation){.outcome = OUTCOME_BLIND, .why = why};
         }
         bool overlaps =

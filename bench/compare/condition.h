@@ -52,7 +52,7 @@ struct evaluation {
 /* Returns 0, or -EINVAL with the cause in `fault`. */
 MUST_USE int condition_parse(struct condition *condition, const char *text, struct fault *fault);
 
-/* `pair` is of the metric's kind; NULL: a side has no such files. The caller releases `why`. */
+/* `pair` is of the metric's kind; nullptr: a side has no such files. The caller releases `why`. */
 struct evaluation condition_evaluate(const struct condition *condition, const struct pair *pair);
 
 /* ---- print.c ---- */

@@ -30,7 +30,7 @@ static int read_all(struct input *input, FILE *file)
     while (got_bytes == room_bytes) {
         room_bytes = CHUNK_BYTES + input->bytes / 2; /* Each realloc() may copy the whole text. */
         char *text = realloc(input->text, input->bytes + room_bytes + 1);
-        if (text == NULL) {
+        if (text == nullptr) {
             return ENOMEM;
         }
         input->text = text;
@@ -47,7 +47,7 @@ static int read_all(struct input *input, FILE *file)
 static int check_text(struct input *input, struct fault *fault)
 {
     const char *encoding = config_text_encoding(input->text, (uint32_t)input->bytes);
-    if (encoding != NULL) {
+    if (encoding != nullptr) {
         fault_set(fault, FAULT_USAGE, "%s:1: the file is %s; convert it with", input->path,
                   encoding);
         fault_remedy(fault, "iconv -f %s -t UTF-8", encoding);
@@ -71,7 +71,7 @@ int input_open(struct input *input, const char *path, struct fault *fault)
 {
     *input = (struct input){.path = path};
     FILE *file = fopen(path, "re");
-    if (file == NULL) {
+    if (file == nullptr) {
         return fault_set(fault, FAULT_USAGE, "cannot open %s: %s", path, strerror(errno));
     }
     int error = read_all(input, file);
@@ -91,7 +91,7 @@ int input_open(struct input *input, const char *path, struct fault *fault)
 void input_close(struct input *input)
 {
     free(input->text);
-    input->text = NULL;
+    input->text = nullptr;
 }
 
 char *input_line(struct input *input)
@@ -101,7 +101,7 @@ char *input_line(struct input *input)
         size_t line_bytes = strcspn(line, "\n");
         input->next += line_bytes + 1;
         input->line++;
-        while (line_bytes > 0 && strchr(BLANKS, line[line_bytes - 1]) != NULL) {
+        while (line_bytes > 0 && strchr(BLANKS, line[line_bytes - 1]) != nullptr) {
             line_bytes--;
         }
         line[line_bytes] = '\0';
@@ -109,23 +109,23 @@ char *input_line(struct input *input)
             return line + strspn(line, BLANKS);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 json_t *input_object(const struct input *input, const char *line, struct fault *fault)
 {
     json_error_t error;
-    json_t *object = json_loads(line != NULL ? line : input->text, JSON_DECODE_ANY, &error);
-    if (object == NULL) {
+    json_t *object = json_loads(line != nullptr ? line : input->text, JSON_DECODE_ANY, &error);
+    if (object == nullptr) {
         fault_set(fault, FAULT_USAGE, "%s:%d: not valid JSON: %s", input->path,
-                  line != NULL ? (int)input->line : error.line, error.text);
-        return NULL;
+                  line != nullptr ? (int)input->line : error.line, error.text);
+        return nullptr;
     }
     if (!json_is_object(object)) {
         fault_set(fault, FAULT_USAGE, "%s:%u: not a JSON object, as `thole bench` writes it",
-                  input->path, line != NULL ? input->line : 1);
+                  input->path, line != nullptr ? input->line : 1);
         json_decref(object);
-        return NULL;
+        return nullptr;
     }
     return object;
 }
@@ -161,12 +161,12 @@ int input_check(const struct input *input,
         [INPUT_AMOUNT] = "a number from 0 to 2^63",
     };
     const json_t *value = input_at(object, rule->keys);
-    if (value == NULL ? !rule->required : has_type(value, rule->type)) {
+    if (value == nullptr ? !rule->required : has_type(value, rule->type)) {
         return 0;
     }
     return fault_set(fault, FAULT_USAGE, "%s:%u: `%s` %s %s, as `thole bench` writes it",
                      input->path, input->line > 0 ? input->line : input_line_of(input, rule->keys),
-                     rule->keys, value == NULL ? "is missing; it must be" : "must be",
+                     rule->keys, value == nullptr ? "is missing; it must be" : "must be",
                      types[rule->type]);
 }
 
@@ -179,7 +179,7 @@ uint32_t input_line_of(const struct input *input, const char *keys)
         size_t key_bytes = strcspn(keys, ".");
         (void)snprintf(quoted, sizeof(quoted), "\"%.*s\":", (int)key_bytes, keys);
         const char *found = strstr(place, quoted);
-        if (found == NULL) {
+        if (found == nullptr) {
             break;
         }
         place = found;
@@ -190,14 +190,14 @@ uint32_t input_line_of(const struct input *input, const char *keys)
 
 json_t *input_at(const json_t *object, const char *keys)
 {
-    json_t *value = NULL;
+    json_t *value = nullptr;
     while (*keys != '\0') {
         size_t key_bytes = strcspn(keys, ".");
         value = json_object_getn(object, keys, key_bytes);
         object = value;
         keys += key_bytes + (keys[key_bytes] == '.');
     }
-    return json_is_null(value) ? NULL : value;
+    return json_is_null(value) ? nullptr : value;
 }
 
 double input_number(const json_t *object, const char *keys)
@@ -208,5 +208,5 @@ double input_number(const json_t *object, const char *keys)
 const char *input_text(const json_t *object, const char *keys, const char *otherwise)
 {
     const char *text = json_string_value(input_at(object, keys));
-    return text != NULL ? text : otherwise;
+    return text != nullptr ? text : otherwise;
 }

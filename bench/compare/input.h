@@ -36,12 +36,12 @@ struct input_rule {
 MUST_USE int input_open(struct input *input, const char *path, struct fault *fault);
 void input_close(struct input *input);
 
-/* The next line that is not blank, without the spaces at its ends; NULL at the end. It changes the
- * input's text. */
+/* The next line that is not blank, without the spaces at its ends; nullptr at the end. It changes
+ * the input's text. */
 char *input_line(struct input *input);
 
 /* Parse the whole text, or the `line` that input_line() returned, as one JSON object. Returns a new
- * reference, or NULL with `fault` set. */
+ * reference, or nullptr with `fault` set. */
 json_t *input_object(const struct input *input, const char *line, struct fault *fault);
 
 /* Check the object that was parsed last against a rule. Returns 0 or -EINVAL. */
@@ -53,7 +53,7 @@ MUST_USE int input_check(const struct input *input,
 /* The line on which nested keys stand; for a missing key that of its object. */
 uint32_t input_line_of(const struct input *input, const char *keys);
 
-/* The value at nested keys, as a borrowed reference; NULL if it is missing or null. */
+/* The value at nested keys, as a borrowed reference; nullptr if it is missing or null. */
 json_t *input_at(const json_t *object, const char *keys);
 
 /* The number there, or 0; the string there, or `otherwise`. */

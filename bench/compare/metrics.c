@@ -70,7 +70,7 @@ static void normalise(const char *name, char plain[METRIC_TEXT_BYTES])
     uint32_t count = 0;
     for (const char *c = name; *c != '\0' && count + 1 < METRIC_TEXT_BYTES; c++) {
         bool is_point = c > name && is_digit(c[-1]) && is_digit(c[1]);
-        if (strchr(" _-.,", *c) == NULL) {
+        if (strchr(" _-.,", *c) == nullptr) {
             plain[count++] = lower(*c);
         } else if (is_point) {
             plain[count++] = '.';
@@ -95,17 +95,18 @@ const struct metric *metric_find(const char *name)
             return &metrics[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Results of every version have the counts, whereas only some state the share. */
 static double share_of(json_t *counts, double scheduled_count)
 {
-    if (counts == NULL || scheduled_count == 0) {
+    if (counts == nullptr || scheduled_count == 0) {
         return (double)NAN;
     }
     double sum = 0;
-    for (void *at = json_object_iter(counts); at != NULL; at = json_object_iter_next(counts, at)) {
+    for (void *at = json_object_iter(counts); at != nullptr;
+         at = json_object_iter_next(counts, at)) {
         const json_t *count = json_object_iter_value(at);
         sum += json_is_integer(count) && json_integer_value(count) >= 0 ? json_number_value(count)
                                                                         : (double)NAN;
@@ -153,7 +154,7 @@ const char *metric_format(const struct metric *metric, double value, char text[M
 const char *metric_key(const struct metric *metric)
 {
     const char *point = strrchr(metric->keys, '.');
-    return point != NULL ? point + 1 : metric->keys;
+    return point != nullptr ? point + 1 : metric->keys;
 }
 
 bool metrics_show_bad_records(const json_t *result)

@@ -34,7 +34,8 @@ struct metric {
 
 extern const struct metric metrics[METRIC_COUNT];
 
-/* The metric of a name in ASCII as people type it: "P99.9", "p99_9", "Leader CPU". NULL: none. */
+/* The metric of a name in ASCII as people type it: "P99.9", "p99_9", "Leader CPU". nullptr: none.
+ */
 const struct metric *metric_find(const char *name);
 
 /* Its value in a result; NAN if the run did not measure it. */

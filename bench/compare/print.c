@@ -33,7 +33,7 @@ static const struct {
 
 /* When and where the valid runs of a side were measured, as far as their results say. */
 struct origin {
-    const char *first_date; /* NULL: no run has a date. */
+    const char *first_date; /* nullptr: no run has a date. */
     const char *last_date;  /* The same pointer if all runs have one date. */
     json_t *clusters; /* The `cluster` of the results, once for each id. The caller releases it. */
 };
@@ -48,14 +48,16 @@ static struct origin find_origin(const struct saved_runs *saved)
             continue;
         }
         const char *date = json_string_value(input_at(run->object, "date"));
-        if (date != NULL && (origin.first_date == NULL || strcmp(date, origin.first_date) < 0)) {
+        if (date != nullptr &&
+            (origin.first_date == nullptr || strcmp(date, origin.first_date) < 0)) {
             origin.first_date = date;
         }
-        if (date != NULL && (origin.last_date == NULL || strcmp(date, origin.last_date) > 0)) {
+        if (date != nullptr &&
+            (origin.last_date == nullptr || strcmp(date, origin.last_date) > 0)) {
             origin.last_date = date;
         }
         const char *id = json_string_value(input_at(run->object, "cluster.id"));
-        if (id != NULL && json_object_get(seen_ids, id) == NULL) {
+        if (id != nullptr && json_object_get(seen_ids, id) == nullptr) {
             json_object_set_new(seen_ids, id, json_true());
             json_array_append(origin.clusters, input_at(run->object, "cluster"));
         }
@@ -160,8 +162,8 @@ static void print_row(const struct pair *pair, uint32_t metric)
 
 static void print_table(const struct pair *pair, const char *noun)
 {
-    ASSERT(pair->groups[SIDE_A] != NULL);
-    ASSERT(pair->groups[SIDE_B] != NULL);
+    ASSERT(pair->groups[SIDE_A] != nullptr);
+    ASSERT(pair->groups[SIDE_B] != nullptr);
     printf(ROW_FORMAT, "", "A", "range", "B", "range", "change", "p", "B is");
     for (uint32_t i = 0; i < METRIC_COUNT; i++) {
         const struct spread *sides = pair->differences[i].sides;
@@ -194,9 +196,9 @@ print_pair(const struct findings *findings, enum saved_kind kind, const struct p
     printf("\n%s:", json_string_value(pair_group(pair)->load));
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
         const struct saved_group *group = pair->groups[side];
-        if (group != NULL) {
+        if (group != nullptr) {
             printf("%s %s is %s (%u %s%s)",
-                   side == SIDE_B && pair->groups[SIDE_A] != NULL ? ";" : "", side_name(side),
+                   side == SIDE_B && pair->groups[SIDE_A] != nullptr ? ";" : "", side_name(side),
                    json_string_value(group->system), group->valid_count, comparison_noun(kind),
                    group->valid_count == 1 ? "" : "s");
         }
@@ -228,7 +230,7 @@ static void print_comparisons(const struct findings *findings)
     }
     for (uint32_t kind = 0; kind < SAVED_KINDS; kind++) {
         if (!findings->comparisons[kind].is_possible) {
-            print_conditions(findings, kind, NULL);
+            print_conditions(findings, kind, nullptr);
         }
     }
 }
@@ -294,7 +296,7 @@ static json_t *side_json(const struct comparison *comparison, enum side side)
 
 static json_t *group_json(const struct saved_group *group)
 {
-    if (group == NULL) {
+    if (group == nullptr) {
         return json_null();
     }
     return json_pack("{s:O, s:O, s:O, s:i}", "system", group->system, "load", group->load,
@@ -307,7 +309,7 @@ static json_t *difference_json(const struct difference *difference, const struct
     static const char *const units[] = {[METRIC_PER_S] = "per_s",
                                         [METRIC_NS] = "ns",
                                         [METRIC_BYTES] = "bytes",
-                                        [METRIC_PLAIN] = NULL,
+                                        [METRIC_PLAIN] = nullptr,
                                         [METRIC_SHARE] = "share"};
     return json_pack("{s:s?, s:o, s:o, s:o, s:o, s:s}", "unit", units[metric->unit], "a",
                      spread_json(&difference->sides[SIDE_A]), "b",
@@ -383,7 +385,7 @@ int findings_print_json(const struct findings *findings)
                                 is_possible ? comparison_json(findings, kind) : json_null());
         }
         if (!is_possible) {
-            (void)conditions_json(findings, kind, NULL, unpaired);
+            (void)conditions_json(findings, kind, nullptr, unpaired);
         }
     }
     json_object_set_new(object, "conditions_without_pairs", unpaired);

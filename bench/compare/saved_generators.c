@@ -49,27 +49,27 @@ static int read_part(const struct saved_file *file, struct result_sum *part, str
     char path[2 * PATH_MAX];
     const char *slash = strrchr(file->path, '/');
     (void)snprintf(path, sizeof(path), "%.*s" OUT_GENERATOR_NAME,
-                   slash != NULL ? (int)(slash + 1 - file->path) : 0, file->path);
+                   slash != nullptr ? (int)(slash + 1 - file->path) : 0, file->path);
     struct input input;
     if (input_open(&input, path, fault) != 0) {
         const struct fault cause = *fault;
         return fault_set(fault, FAULT_USAGE,
                          "%s; give the whole folder that a generator's --out wrote", cause.text);
     }
-    json_t *saved = input_object(&input, NULL, fault);
-    const char *wrong = saved != NULL ? result_sum_load(part, saved) : NULL;
-    if (wrong != NULL) {
+    json_t *saved = input_object(&input, nullptr, fault);
+    const char *wrong = saved != nullptr ? result_sum_load(part, saved) : nullptr;
+    if (wrong != nullptr) {
         fault_set(fault, FAULT_USAGE,
                   "%s: `%s` is missing or wrong: copy the file again, and use one version of thole",
                   path, wrong);
     }
-    int result = saved == NULL || wrong != NULL ? -EINVAL : 0;
+    int result = saved == nullptr || wrong != nullptr ? -EINVAL : 0;
     json_decref(saved);
     input_close(&input);
     const json_t *reasons = input_at(file->object, "invalid_reasons");
     for (size_t i = 0; i < json_array_size(reasons); i++) {
         const char *reason = json_string_value(json_array_get(reasons, i));
-        result_invalid(&part->result, "%s", reason != NULL ? reason : "?");
+        result_invalid(&part->result, "%s", reason != nullptr ? reason : "?");
     }
     if (json_is_true(input_at(file->object, "overloaded"))) {
         part->result.overload_reason_count = part->result.reason_count;
@@ -77,7 +77,7 @@ static int read_part(const struct saved_file *file, struct result_sum *part, str
     const json_t *lacks = input_at(file->object, "lacks");
     for (size_t i = 0; i < json_array_size(lacks); i++) {
         const char *lack = json_string_value(json_array_get(lacks, i));
-        result_lacks(&part->result, "%s", lack != NULL ? lack : "?");
+        result_lacks(&part->result, "%s", lack != nullptr ? lack : "?");
     }
     const char *why = input_text(file->object, "floors_why", "");
     (void)snprintf(part->result.floors_why, RESULT_TEXT_BYTES, "%s", why);
@@ -87,7 +87,7 @@ static int read_part(const struct saved_file *file, struct result_sum *part, str
     part->result.config.rate_max = json_is_true(input_at(file->object, "config.rate_max"));
     part->result.generator_was_busy = json_is_true(input_at(file->object, "generator_saturated"));
     part->result.window_was_full = json_is_true(input_at(file->object, "generator_limited"));
-    part->result.config.closed = input_at(file->object, "offered_per_s") == NULL;
+    part->result.config.closed = input_at(file->object, "offered_per_s") == nullptr;
     return result;
 }
 
@@ -232,7 +232,7 @@ static int add_up(struct saved_runs *saved, const struct generators *set, struct
     static struct result_sum part; /* Too large for the stack. */
     struct saved_file *first = set->files[0];
     first->sum = calloc(1, sizeof(*first->sum));
-    ASSERT(first->sum != NULL);
+    ASSERT(first->sum != nullptr);
     for (uint32_t i = 0; i < set->count; i++) {
         int result = read_part(set->files[i], &part, fault);
         if (result == 0) {
@@ -279,7 +279,7 @@ int saved_runs_add_generators(struct saved_runs *saved, struct fault *fault)
         const struct saved_file *file = &saved->files[i];
         collect(saved, i, "cluster.id", &set);
         if (set.count < input_number(file->object, "generator.count") &&
-            input_at(file->object, "generator.cluster") != NULL) {
+            input_at(file->object, "generator.cluster") != nullptr) {
             collect(saved, i, "generator.cluster", &set);
         }
         qsort(set.files, set.count, sizeof(struct saved_file *), compare_numbers);

@@ -82,11 +82,11 @@ void saved_runs_group(struct saved_runs *saved)
 {
     ASSERT(saved->group_count == 0);
     qsort(saved->files, saved->file_count, sizeof(saved->files[0]), compare_files);
-    struct saved_group *group = NULL;
+    struct saved_group *group = nullptr;
     for (uint32_t i = 0; i < saved->run_count; i++) {
         struct saved_file *run = &saved->files[i];
         run->is_valid = json_is_true(input_at(run->object, "valid"));
-        if (group == NULL || compare_texts(group->runs, run, TRAITS_SYSTEM | TRAITS_LOAD) != 0) {
+        if (group == nullptr || compare_texts(group->runs, run, TRAITS_SYSTEM | TRAITS_LOAD) != 0) {
             group = &saved->groups[saved->group_count++];
             group->runs = run;
         }

@@ -97,7 +97,7 @@ check(const struct input *input, const json_t *object, enum saved_kind kind, str
                          kinds[kind].schema);
     }
     int result = 0;
-    for (const struct input_rule *rule = kinds[kind].rules; result == 0 && rule->keys != NULL;
+    for (const struct input_rule *rule = kinds[kind].rules; result == 0 && rule->keys != nullptr;
          rule++) {
         result = input_check(input, object, rule, fault);
     }
@@ -111,23 +111,23 @@ check(const struct input *input, const json_t *object, enum saved_kind kind, str
     return result;
 }
 
-/* Returns the checked object of a file, or NULL with `fault` set. The schema of a file that the
+/* Returns the checked object of a file, or nullptr with `fault` set. The schema of a file that the
  * user named overrides `kind`, because the output of --json is saved under any name. */
 static json_t *read_object(const FTSENT *entry, enum saved_kind *kind, struct fault *fault)
 {
     struct input input;
     if (input_open(&input, entry->fts_path, fault) != 0) {
-        return NULL;
+        return nullptr;
     }
-    json_t *object = input_object(&input, NULL, fault);
+    json_t *object = input_object(&input, nullptr, fault);
     for (uint32_t i = 0; entry->fts_level == FTS_ROOTLEVEL && i < SAVED_KINDS; i++) {
         if (strcmp(input_text(object, "schema", ""), kinds[i].schema) == 0) {
             *kind = (enum saved_kind)i;
         }
     }
-    if (object != NULL && check(&input, object, *kind, fault) != 0) {
+    if (object != nullptr && check(&input, object, *kind, fault) != 0) {
         json_decref(object);
-        object = NULL;
+        object = nullptr;
     }
     input_close(&input);
     return object;
@@ -148,7 +148,7 @@ add_file(struct saved_runs *saved, const FTSENT *entry, enum saved_kind kind, st
                          SAVED_FILES_MAX, entry->fts_path);
     }
     json_t *object = read_object(entry, &kind, fault);
-    if (object == NULL) {
+    if (object == nullptr) {
         return -EINVAL;
     }
     struct saved_file *file = &saved->files[saved->file_count++];
@@ -159,7 +159,7 @@ add_file(struct saved_runs *saved, const FTSENT *entry, enum saved_kind kind, st
         .inode = status->st_ino,
         .object = object,
     };
-    ASSERT(file->path != NULL);
+    ASSERT(file->path != nullptr);
     if (kind == SAVED_RESULT) {
         traits_init(&file->traits, object);
         saved->run_count++;
@@ -177,7 +177,7 @@ static bool is_wanted(const FTSENT *entry, enum saved_kind *kind)
     }
     const char *slash = strrchr(entry->fts_path, '/');
     for (uint32_t i = 0; i < SAVED_KINDS; i++) {
-        if (strcmp(slash != NULL ? slash + 1 : entry->fts_path, kinds[i].file_name) == 0) {
+        if (strcmp(slash != nullptr ? slash + 1 : entry->fts_path, kinds[i].file_name) == 0) {
             *kind = (enum saved_kind)i;
             return true;
         }
@@ -190,7 +190,7 @@ static bool is_wanted(const FTSENT *entry, enum saved_kind *kind)
 static void add_unfinished(struct saved_runs *saved, const FTSENT *entry)
 {
     char *folder = strndup(entry->fts_path, (size_t)entry->fts_pathlen - entry->fts_namelen - 1);
-    ASSERT(folder != NULL);
+    ASSERT(folder != nullptr);
     json_array_append_new(saved->unfinished, result_printable(folder));
     free(folder);
 }
@@ -208,7 +208,7 @@ static int search(struct saved_runs *saved, FTS *tree, const char *path, struct 
 {
     bool found = false;
     uint32_t entry_count = 0;
-    for (const FTSENT *entry = fts_read(tree); entry != NULL; entry = fts_read(tree)) {
+    for (const FTSENT *entry = fts_read(tree); entry != nullptr; entry = fts_read(tree)) {
         /* A folder that cannot be read may hold runs, and leaving them out would change medians. */
         if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR ||
             (entry->fts_info == FTS_NS && entry->fts_errno != ELOOP)) {
@@ -252,8 +252,9 @@ int saved_runs_read(struct saved_runs *saved, char *const *paths, int count, str
 {
     saved->unfinished = json_array();
     for (int i = 0; i < count; i++) {
-        FTS *tree = fts_open((char *[]){paths[i], NULL}, FTS_LOGICAL | FTS_NOCHDIR, compare_names);
-        if (tree == NULL) {
+        FTS *tree =
+            fts_open((char *[]){paths[i], nullptr}, FTS_LOGICAL | FTS_NOCHDIR, compare_names);
+        if (tree == nullptr) {
             return fault_set(fault, FAULT_USAGE, "cannot read `%s`: %s", paths[i], strerror(errno));
         }
         int result = search(saved, tree, paths[i], fault);
@@ -275,7 +276,7 @@ void saved_runs_fini(struct saved_runs *saved)
         free(saved->files[i].path);
         json_decref(saved->files[i].object);
         traits_fini(&saved->files[i].traits);
-        if (saved->files[i].sum != NULL) {
+        if (saved->files[i].sum != nullptr) {
             result_sum_fini(saved->files[i].sum);
             free(saved->files[i].sum);
         }

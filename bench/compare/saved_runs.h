@@ -29,7 +29,7 @@ struct saved_file {
     json_t *object;
     bool is_valid;          /* Of a result, once it is grouped. */
     struct traits traits;   /* Of a result. */
-    struct result_sum *sum; /* Of several generators, whose run this is; otherwise NULL. */
+    struct result_sum *sum; /* Of several generators, whose run this is; otherwise nullptr. */
 };
 
 /* The repetitions of one system under one load. */

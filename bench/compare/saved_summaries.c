@@ -31,7 +31,7 @@ static int add_run(struct saved_runs *saved,
                                  .inode = file->inode,
                                  .part = (uint32_t)part,
                                  .object = run};
-    ASSERT(added->path != NULL);
+    ASSERT(added->path != nullptr);
     traits_init(&added->traits, run);
     saved->run_count++;
     return 0;
@@ -40,7 +40,7 @@ static int add_run(struct saved_runs *saved,
 /* Give `to` the members of `from` with these keys, as far as it has them. */
 static void share_keys(json_t *to, const json_t *from, const char *const *keys)
 {
-    for (; *keys != NULL; keys++) {
+    for (; *keys != nullptr; keys++) {
         (void)json_object_set(to, *keys, json_object_get(from, *keys));
     }
 }
@@ -51,8 +51,8 @@ static void share_keys(json_t *to, const json_t *from, const char *const *keys)
 static int
 add_failovers(struct saved_runs *saved, const struct saved_file *file, struct fault *fault)
 {
-    static const char *const keys[] = {"config",          "tool",   "env", "valid",
-                                       "invalid_reasons", "verify", NULL};
+    static const char *const keys[] = {"config",          "tool",   "env",  "valid",
+                                       "invalid_reasons", "verify", nullptr};
     const json_t *repetitions = input_at(file->object, "repetitions");
     size_t count = json_is_true(input_at(file->object, "valid")) ? json_array_size(repetitions) : 1;
     int result = 0;
@@ -73,7 +73,7 @@ add_failovers(struct saved_runs *saved, const struct saved_file *file, struct fa
 static bool have_one_curve(const json_t *a, const json_t *b)
 {
     static const char *const keys[] = {"groups", "nodes", "size_bytes", "writers"};
-    bool have_one = input_at(a, "rate_per_s") != NULL && input_at(b, "rate_per_s") != NULL;
+    bool have_one = input_at(a, "rate_per_s") != nullptr && input_at(b, "rate_per_s") != nullptr;
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         have_one &= input_number(a, keys[i]) == input_number(b, keys[i]);
     }
@@ -87,7 +87,7 @@ static json_t *first_points(const json_t *points)
     for (size_t i = 0; i < json_array_size(points) && json_array_size(firsts) <= SAVED_FILES_MAX;
          i++) {
         json_t *point = json_array_get(points, i);
-        bool is_new = input_at(point, "rate_per_s") != NULL;
+        bool is_new = input_at(point, "rate_per_s") != nullptr;
         for (size_t k = 0; k < json_array_size(firsts) && is_new; k++) {
             is_new = !have_one_curve(point, json_array_get(firsts, k));
         }
@@ -103,7 +103,7 @@ static const json_t *result_of(const json_t *point, size_t run)
     return input_at(json_array_get(input_at(point, "runs"), run), "result");
 }
 
-/* Return a result with lost, doubled, reordered or damaged records, or NULL. */
+/* Return a result with lost, doubled, reordered or damaged records, or nullptr. */
 static const json_t *find_bad_result(const json_t *points)
 {
     for (size_t i = 0; i < json_array_size(points); i++) {
@@ -114,7 +114,7 @@ static const json_t *find_bad_result(const json_t *points)
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A search of a version without answers has no `limited_by`. */
@@ -126,28 +126,28 @@ static bool may_reach_more(const json_t *curve)
     for (size_t i = 0; i < sizeof own_limits / sizeof own_limits[0]; i++) {
         is_own |= strcmp(limit, own_limits[i]) == 0;
     }
-    return !is_own || input_at(curve, "failed_rate_per_s") == NULL ||
+    return !is_own || input_at(curve, "failed_rate_per_s") == nullptr ||
            json_is_true(input_at(curve, "generator_limited"));
 }
 
 static json_t *run_of_curve(const json_t *sweep, json_t *curve, json_t *point, const json_t *bad)
 {
     static const char *const keys[] = {"name",    "tool", "env",     "nodes",
-                                       "durable", "date", "cluster", NULL};
+                                       "durable", "date", "cluster", nullptr};
     const json_t *result = result_of(point, 0);
-    const char *why = bad != NULL ? "a run lost, doubled, reordered or damaged records"
-                      : !json_is_true(input_at(sweep, "complete"))    ? "the sweep is incomplete"
-                      : input_at(curve, "highest_rate_per_s") == NULL ? "no rate was kept"
-                                                                      : NULL;
+    const char *why = bad != nullptr ? "a run lost, doubled, reordered or damaged records"
+                      : !json_is_true(input_at(sweep, "complete"))       ? "the sweep is incomplete"
+                      : input_at(curve, "highest_rate_per_s") == nullptr ? "no rate was kept"
+                                                                         : nullptr;
     json_t *config = json_object();
-    (void)json_object_update(config, result != NULL ? input_at(result, "config") : point);
+    (void)json_object_update(config, result != nullptr ? input_at(result, "config") : point);
     (void)json_object_del(config, "log_size_bytes"); /* It follows the rate. */
     json_t *run = json_pack("{s:o, s:O, s:O?, s:b, s:b, s:b, s:[s*]}", "config", config, "curve",
                             curve, "objective", input_at(sweep, "objective"), "may_reach_more",
-                            may_reach_more(curve), "durable", true, "valid", why == NULL,
+                            may_reach_more(curve), "durable", true, "valid", why == nullptr,
                             "invalid_reasons", why);
     share_keys(run, result, keys);
-    share_keys(run, bad, (const char *const[]){"verify", "readers", NULL});
+    share_keys(run, bad, (const char *const[]){"verify", "readers", nullptr});
     return run;
 }
 
@@ -155,7 +155,7 @@ static int add_curves(struct saved_runs *saved, const struct saved_file *file, s
 {
     const json_t *sweep = file->object;
     const json_t *curves =
-        input_at(sweep, input_at(sweep, "answers") != NULL ? "answers" : "searches");
+        input_at(sweep, input_at(sweep, "answers") != nullptr ? "answers" : "searches");
     const json_t *bad = find_bad_result(input_at(sweep, "points"));
     json_t *firsts = first_points(input_at(sweep, "points"));
     int result = 0;

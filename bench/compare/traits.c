@@ -14,7 +14,7 @@
 
 static const struct {
     const char *title;
-    const char *keys; /* The string in result.json that is its text; NULL: it is composed. */
+    const char *keys; /* The string in result.json that is its text; nullptr: it is composed. */
 } table[TRAIT_COUNT] = {
     [TRAIT_NAME] = {"the name", "name"},
     [TRAIT_TARGET] = {"the system"},
@@ -74,7 +74,7 @@ static void append_disks(json_t *text, const json_t *nodes, const char *what)
 
 static void append_number(json_t *text, const json_t *number, const char *unit)
 {
-    if (number != NULL) {
+    if (number != nullptr) {
         append(text, "", "%g%s", json_number_value(number), unit);
     }
 }
@@ -106,7 +106,7 @@ static void describe_system(json_t **texts, const json_t *result)
     append_disks(texts[TRAIT_SLOW_DISKS], input_at(result, "config.slow_disks"), "slow disk");
     /* The delay is known only if the run itself slowed the disks. Nothing is rounded. */
     const json_t *slow = input_at(result, "config.slow_disk");
-    if (slow != NULL) {
+    if (slow != nullptr) {
         append(texts[TRAIT_SLOW_DISKS], "", " (%.12g ms before %.9g %% of writes)",
                input_number(slow, "delay_ns") / 1e6, input_number(slow, "share_percent"));
     }
@@ -133,11 +133,11 @@ static void describe_loop(json_t **texts, const json_t *result)
         append(texts[TRAIT_LOOP], "", "%.0f outstanding", input_number(config, "outstanding"));
         return;
     }
-    if (input_at(result, "curve") != NULL) {
+    if (input_at(result, "curve") != nullptr) {
         append(texts[TRAIT_LOOP], "", "highest rate");
         append_objective(texts[TRAIT_LOOP], input_at(result, "objective"));
     } else {
-        if (input_at(config, "fault") != NULL) {
+        if (input_at(config, "fault") != nullptr) {
             append(texts[TRAIT_LOOP], "", "failover by %s at", input_text(config, "fault", "?"));
         }
         append(texts[TRAIT_LOOP], " ", "%.9g%s/s", rate < 1000 ? rate : rate / 1000,
@@ -162,7 +162,7 @@ static void describe_load(json_t **texts, const json_t *result)
     append_count(texts[TRAIT_GROUPS], input_number(config, "generators"), "generator", 2);
     const json_t *readers = input_at(result, "readers");
     append_count(texts[TRAIT_READERS], input_number(readers, "tail_count"), "tail reader", 1);
-    if (input_at(readers, "catch_up") != NULL) {
+    if (input_at(readers, "catch_up") != nullptr) {
         append(texts[TRAIT_READERS], ", ", "catch-up reader");
     }
 }
@@ -171,10 +171,10 @@ static void describe_circumstances(json_t **texts, const json_t *result)
 {
     const json_t *nodes = input_at(result, "nodes");
     bool has_version =
-        input_at(result, "config.fault") != NULL && json_string_length(texts[TRAIT_VERSION]) > 0;
+        input_at(result, "config.fault") != nullptr && json_string_length(texts[TRAIT_VERSION]) > 0;
     if (strcmp(json_string_value(texts[TRAIT_TARGET]), "thole") == 0 && !has_version) {
         const json_t *node = json_array_get(nodes, 0);
-        const json_t *program = node != NULL ? node : input_at(result, "tool");
+        const json_t *program = node != nullptr ? node : input_at(result, "tool");
         json_string_set(texts[TRAIT_VERSION], input_text(program, "version", "?"));
         append(texts[TRAIT_VERSION], "", " (%s)", input_text(program, "commit", "?"));
     }
@@ -183,7 +183,7 @@ static void describe_circumstances(json_t **texts, const json_t *result)
     bool is_beside = json_is_true(input_at(result, "verify.beside_load"));
     json_string_set(texts[TRAIT_VERIFIER], is_beside ? "reading" : "");
     /* What each node runs, and on what. Equal neighbours appear once. */
-    json_t *previous = NULL;
+    json_t *previous = nullptr;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         json_t *own = json_sprintf("%s, %s, Linux %s, %s", input_text(node, "version", "?"),
@@ -233,8 +233,8 @@ static json_t *settings_of(const json_t *result)
     const json_t *nodes = input_at(result, "nodes");
     const json_t *config = input_at(result, "config");
     json_t *settings = json_object();
-    if (input_at(config, "log_size_bytes") != NULL &&
-        input_at(json_array_get(nodes, 0), "settings") == NULL) {
+    if (input_at(config, "log_size_bytes") != nullptr &&
+        input_at(json_array_get(nodes, 0), "settings") == nullptr) {
         set_number(settings, "size", input_at(config, "log_size_bytes"), units_exact_size);
         set_number(settings, "retention", input_at(config, "retention_bytes"), units_exact_size);
     }
@@ -246,13 +246,13 @@ static json_t *settings_of(const json_t *result)
                units_exact_duration);
     for (size_t i = 0; i < json_array_size(nodes) && i < NODE_ID_MAX; i++) {
         json_t *own = input_at(json_array_get(nodes, i), "settings");
-        for (void *at = json_object_iter(own); at != NULL; at = json_object_iter_next(own, at)) {
+        for (void *at = json_object_iter(own); at != nullptr; at = json_object_iter_next(own, at)) {
             char keys[RESULT_TEXT_BYTES];
             (void)snprintf(keys, sizeof keys, "settings.%s", json_object_iter_key(at));
             json_object_set_new(settings, json_object_iter_key(at), value_of_nodes(nodes, keys));
         }
     }
-    if (input_at(json_array_get(nodes, 0), "durable_by") != NULL) { /* It shows `write_cache`. */
+    if (input_at(json_array_get(nodes, 0), "durable_by") != nullptr) { /* It shows `write_cache`. */
         json_object_set_new(settings, "durable_by", value_of_nodes(nodes, "durable_by"));
     }
     return settings;
@@ -262,11 +262,11 @@ static json_t *settings_of(const json_t *result)
 static json_t *own_settings(const struct traits *own, const struct traits *other)
 {
     json_t *text = json_string("");
-    for (void *at = json_object_iter(own->settings); at != NULL;
+    for (void *at = json_object_iter(own->settings); at != nullptr;
          at = json_object_iter_next(own->settings, at)) {
         const json_t *value = json_object_iter_value(at);
         const json_t *others = json_object_get(other->settings, json_object_iter_key(at));
-        if (others != NULL && !json_equal(value, others)) {
+        if (others != nullptr && !json_equal(value, others)) {
             append(text, ", ", "%s = %s", json_object_iter_key(at), json_string_value(value));
         }
     }
@@ -277,7 +277,8 @@ void traits_init(struct traits *traits, const json_t *result)
 {
     json_t *texts[TRAIT_COUNT];
     for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
-        texts[i] = json_string(table[i].keys != NULL ? input_text(result, table[i].keys, "") : "");
+        texts[i] =
+            json_string(table[i].keys != nullptr ? input_text(result, table[i].keys, "") : "");
     }
     describe_system(texts, result);
     describe_load(texts, result);
@@ -321,7 +322,7 @@ static bool is_udp_on_loopback(const struct traits *traits)
 {
     const char *mtu = strchr(traits_text(traits, TRAIT_MTU), ' ');
     return strcmp(traits_text(traits, TRAIT_NET), "udp") == 0 &&
-           (mtu == NULL || strtod(mtu, NULL) > JUMBO_MTU_MAX);
+           (mtu == nullptr || strtod(mtu, nullptr) > JUMBO_MTU_MAX);
 }
 
 static bool is_on_a_nic(const struct traits *traits)

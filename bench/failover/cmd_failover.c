@@ -18,7 +18,7 @@
 
 struct failover_arguments {
     struct failover_config config;
-    const char *out; /* NULL: no file. */
+    const char *out; /* nullptr: no file. */
     bool json;
     bool sets_nodes; /* A flag for nodes that the run starts was given. */
 };
@@ -77,8 +77,8 @@ static const struct option_row failover_options[] = {
      OPTION_TEXT(struct failover_arguments, config.nodes.folder), OF_NEW_NODES},
     {"config", "FILE", "Measure the running cluster of this configuration",
      OPTION_TEXT(struct failover_arguments, config.load.path), .letter = 'c'},
-    {"force", NULL, OWN_RECORDS_FORCE_HELP, OPTION_SWITCH(struct failover_arguments, config.force),
-     .needs = "config"},
+    {"force", nullptr, OWN_RECORDS_FORCE_HELP,
+     OPTION_SWITCH(struct failover_arguments, config.force), .needs = "config"},
     {"group", "N", "With -c: the Raft group whose leader fails, and which gets the load (0)",
      OPTION_NUMBER(struct failover_arguments, config.load.group, 0, GROUPS_MAX - 1)},
     {"fault-command", "COMMAND",
@@ -95,8 +95,8 @@ static const struct option_row failover_options[] = {
 static int check_user_flags(const struct failover_arguments *arguments, struct fault *fault)
 {
     const struct failover_config *config = &arguments->config;
-    if (config->load.path == NULL || config->fault_command == NULL ||
-        config->heal_command == NULL) {
+    if (config->load.path == nullptr || config->fault_command == nullptr ||
+        config->heal_command == nullptr) {
         return option_refuse(fault, "give -c, --fault-command and --heal-command together");
     }
     if (arguments->sets_nodes) {
@@ -113,8 +113,8 @@ static int failover_check(void *arguments, struct fault *fault)
     static struct config defaults; /* Too large for the stack. */
     struct failover_config *config = &((struct failover_arguments *)arguments)->config;
     struct node_processes_config *nodes = &config->nodes;
-    if (config->load.path != NULL || config->fault_command != NULL ||
-        config->heal_command != NULL || config->load.group != 0) {
+    if (config->load.path != nullptr || config->fault_command != nullptr ||
+        config->heal_command != nullptr || config->load.group != 0) {
         config->kind = FAILOVER_COMMAND;
         return check_user_flags(arguments, fault);
     }
@@ -174,7 +174,7 @@ static int failover_run(void *context)
     struct failover_arguments *arguments = context;
     struct fault fault = {0};
     /* Create the folder of --out first, so that no measurement is lost for want of it. */
-    if (arguments->out != NULL && out_folder_prepare(arguments->out, &fault) != 0) {
+    if (arguments->out != nullptr && out_folder_prepare(arguments->out, &fault) != 0) {
         return command_fail(&fault);
     }
     arguments->config.nodes.interrupted = options_catch_interrupts();
@@ -184,7 +184,7 @@ static int failover_run(void *context)
         return command_fail(&fault);
     }
     summary.config = &run.config;
-    result_machine(&summary.machine, run.config.load.path != NULL ? "." : run.nodes.folder.path);
+    result_machine(&summary.machine, run.config.load.path != nullptr ? "." : run.nodes.folder.path);
     run_repetitions(&run, !arguments->json, &summary);
     failover_close(&run);
     int code = summary_code(&summary);
@@ -196,7 +196,7 @@ static int failover_run(void *context)
     if (summary.failure.code != 0) {
         (void)command_fail(&summary.failure);
     }
-    if (arguments->out != NULL &&
+    if (arguments->out != nullptr &&
         out_folder_write_summary(arguments->out, OUT_NAME, summary_json(&summary, true),
                                  summary.failure.code != 0, &fault) != 0) {
         int failed = command_fail(&fault);

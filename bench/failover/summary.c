@@ -22,7 +22,7 @@ struct totals {
     uint64_t bound_ns;
     uint64_t acked;
     struct verify_result errors;
-    const struct failover_repetition *unfinished; /* NULL: none. It has `acked` and an outage. */
+    const struct failover_repetition *unfinished; /* nullptr: none. It has `acked` and an outage. */
     bool ended_above_bound;                       /* Its outage is longer than the bound. */
     bool is_bound_met;
     bool is_bound_unknown; /* Only with pauses of the machine are the outages above it. */
@@ -187,7 +187,7 @@ static void print_verdicts(const struct summary *summary, const struct totals *t
         fprintf(out,
                 "TIMES: NOT TRUSTED: pauses are in %u of %u repetitions; outside pauses the median "
                 "is %.1f ms, and the worst %.1f ms\n",
-                totals->paused_count, summary->count + (totals->unfinished != NULL),
+                totals->paused_count, summary->count + (totals->unfinished != nullptr),
                 totals->outside_ns.median / NS_PER_MS, totals->outside_ns.max / NS_PER_MS);
     }
     bool met = totals->is_bound_met;
@@ -203,7 +203,7 @@ void summary_print_end(const struct summary *summary, FILE *out)
 {
     struct totals totals = totals_of(summary);
     char text[ERRORS_TEXT_BYTES];
-    if (totals.unfinished != NULL) {
+    if (totals.unfinished != nullptr) {
         print_time(summary, "unfinished", totals.unfinished->outage.length_ns, out);
         fprintf(out, "  or more; %" PRIu64 " records, not verified\n", totals.unfinished->acked);
     }
@@ -312,8 +312,9 @@ static json_t *reasons_json(const struct summary *summary, const struct totals *
         json_array_append_new(reasons, json_string(errors_text(&totals->errors, text)));
     }
     if (summary->failure.code != 0) {
-        json_t *why = json_string(summary->failure.text); /* NULL if a path in it is not UTF-8. */
-        json_array_append_new(reasons, why != NULL ? why : json_string("the run ended early"));
+        json_t *why =
+            json_string(summary->failure.text); /* nullptr if a path in it is not UTF-8. */
+        json_array_append_new(reasons, why != nullptr ? why : json_string("the run ended early"));
     }
     return reasons;
 }
@@ -346,12 +347,12 @@ json_t *summary_json(const struct summary *summary, bool with_timelines)
                   "median_in_election_timeouts", "bound_ns", (json_int_t)totals.bound_ns,
                   "bound_met", "verify", verify_json(totals.acked, &totals.errors), "repetitions",
                   repetitions, "env", result_env_json(&summary->machine));
-    ASSERT(object != NULL);
+    ASSERT(object != nullptr);
     json_object_set_new(object, "tail_outage_ns", times_json(&totals.tail_ns));
     json_object_set_new(object, "outage_outside_pauses_ns", times_json(&totals.outside_ns));
     json_object_set_new(object, "times_trusted", json_boolean(totals.paused_count == 0));
     json_object_set_new(object, "pauses", result_pauses_json(&totals.pauses));
-    if (totals.unfinished != NULL) {
+    if (totals.unfinished != nullptr) {
         json_object_set_new(object, "unfinished",
                             json_pack("{s:I, s:I}", "outage_ns",
                                       (json_int_t)totals.unfinished->outage.length_ns, "acked",

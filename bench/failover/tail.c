@@ -9,14 +9,14 @@ int tail_open(struct tail *tail, const struct thole_settings *settings, struct f
 {
     struct thole_error error;
     tail->client = thole_client_open(settings, &error);
-    return tail->client != NULL ? 0 : fault_set(fault, FAULT_ENVIRONMENT, "%s", error.text);
+    return tail->client != nullptr ? 0 : fault_set(fault, FAULT_ENVIRONMENT, "%s", error.text);
 }
 
 void tail_close(struct tail *tail)
 {
     tail_end(tail);
     thole_close(tail->client);
-    tail->client = NULL;
+    tail->client = nullptr;
 }
 
 static int fail(const struct tail *tail, int result, struct fault *fault)
@@ -29,7 +29,7 @@ int tail_begin(struct tail *tail, struct fault *fault)
 {
     const struct thole_range range = {
         .size = sizeof range, .from = THOLE_END, .follow = true, .large = true};
-    ASSERT(tail->reader == NULL);
+    ASSERT(tail->reader == nullptr);
     *tail = (struct tail){.client = tail->client, .record_ns = clock_now_ns()};
     int result = thole_reader_open(tail->client, &range, &tail->reader);
     return result == 0 ? 0 : fail(tail, result, fault);
@@ -37,15 +37,15 @@ int tail_begin(struct tail *tail, struct fault *fault)
 
 void tail_end(struct tail *tail)
 {
-    if (tail->reader != NULL) {
+    if (tail->reader != nullptr) {
         thole_reader_close(tail->reader);
-        tail->reader = NULL;
+        tail->reader = nullptr;
     }
 }
 
 void tail_poll(struct tail *tail, struct fault *fault)
 {
-    const struct thole_item *item = NULL;
+    const struct thole_item *item = nullptr;
     int result = 0;
     (void)thole_poll(tail->client, 0);
     while ((result = thole_reader_next(tail->reader, &item, 0)) == 1) {

@@ -12,7 +12,7 @@
 /* It begins as zeros. */
 struct tail {
     struct thole *client;
-    struct thole_reader *reader; /* NULL: it does not read. */
+    struct thole_reader *reader; /* nullptr: it does not read. */
     uint64_t next_offset;        /* 0: it has no record yet. */
     uint64_t record_ns;          /* When it got the last one. */
     uint64_t longest_gap_ns;     /* The caller may reset it. */

@@ -39,12 +39,12 @@ static int start_command(const struct failover *run,
     (void)snprintf(variables[2], VARIABLE_BYTES, "THOLE_HOST=%s",
                    node->host[0] != '\0' ? node->host : address);
     const char *argv[] = {"env", variables[0], variables[1], variables[2],
-                          "sh",  "-c",         command,      NULL};
+                          "sh",  "-c",         command,      nullptr};
     struct child_config start = {.argv = argv, .keeps_group = true};
     return child_start(child, &start, fault);
 }
 
-/* Wait for the end of a command, under load unless `appender` is NULL. */
+/* Wait for the end of a command, under load unless `appender` is nullptr. */
 static int
 await_command(struct child *child, const char *flag, struct appender *appender, struct fault *fault)
 {
@@ -52,7 +52,7 @@ await_command(struct child *child, const char *flag, struct appender *appender, 
     int result = 0;
     while (!child_has_ended(child) && clock_now_ns() < end_ns) {
         /* Half of a command may leave a state that the user has not foreseen: let it end. */
-        if (appender != NULL && result == 0) {
+        if (appender != nullptr && result == 0) {
             result = appender_run_for(appender, COMMAND_AGAIN_NS, fault);
         } else {
             clock_sleep_ns(COMMAND_AGAIN_NS);
@@ -149,7 +149,7 @@ static void read_versions(struct failover *run)
             (void)snprintf(own, sizeof own, "%.32s (%.32s)", version,
                            report_text(&reports[i], REPORT_program_commit));
         }
-        if (strstr(all, own) == NULL) {
+        if (strstr(all, own) == nullptr) {
             size_t bytes = strlen(all);
             (void)snprintf(all + bytes, FAILOVER_VERSIONS_BYTES - bytes, "%s%s", i > 0 ? ", " : "",
                            own);
@@ -184,7 +184,7 @@ int user_cluster_open(struct failover *run, struct fault *fault)
     nodes->election_min_ns = voters.election_min_ns;
     nodes->election_max_ns = voters.election_max_ns;
     nodes->heartbeat_ns = voters.heartbeat_ns;
-    if (cluster_open(&run->view, &voters, NULL, fault) != 0 ||
+    if (cluster_open(&run->view, &voters, nullptr, fault) != 0 ||
         wait_healthy(run, 3 * voters.election_max_ns, "before a fault", fault) != 0 ||
         own_records_check(&whole, run->config.force ? 1ull << config->group : UINT64_MAX,
                           run->config.force, found, fault) != 0) {
@@ -198,10 +198,10 @@ int user_cluster_open(struct failover *run, struct fault *fault)
 void user_cluster_close(struct failover *run)
 {
     struct fault fault = {0};
-    if (run->broken != 0 && heal(run, NULL, &fault) != 0) {
+    if (run->broken != 0 && heal(run, nullptr, &fault) != 0) {
         (void)command_fail(&fault);
     }
-    if (run->view.library != NULL) {
+    if (run->view.library != nullptr) {
         cluster_close(&run->view);
     }
 }

@@ -76,7 +76,7 @@ static void
 send_head(struct floor_node *node, struct nic_address to, enum floor_frame_kind kind, uint64_t id)
 {
     struct floor_frame frame = {.kind = (uint8_t)kind, .id = id};
-    floor_link_send(&node->link, to, &frame, NULL);
+    floor_link_send(&node->link, to, &frame, nullptr);
 }
 
 static struct floor_node *leader_of(struct floor *floor)
@@ -109,7 +109,7 @@ static void count_copy(struct floor *floor, uint64_t round_id)
         struct floor_frame frame = {
             .kind = FLOOR_REPLY, .id = request->first_sequence, .count = request->count};
         if (request->count > 0) {
-            floor_burst_add(&burst, request->client, &frame, NULL);
+            floor_burst_add(&burst, request->client, &frame, nullptr);
         }
     }
     floor_burst_flush(&burst);
@@ -167,7 +167,7 @@ static void begin_round(struct floor *floor, uint64_t now_ns)
         }
     }
     floor_burst_flush(&burst);
-    if (leader->disk != NULL) {
+    if (leader->disk != nullptr) {
         queue_write(leader, pages, leader->number, id);
     } else {
         count_copy(floor, id);
@@ -225,7 +225,7 @@ begin_probe(struct floor_node *node, const struct floor_frame *question, struct 
     struct floor *floor = node->floor;
     bool writes = question->kind == FLOOR_TIME_WRITE;
     bool can_write =
-        node->disk != NULL && question->pages > 0 && node->writes_in_flight < FLOOR_WRITES_MAX;
+        node->disk != nullptr && question->pages > 0 && node->writes_in_flight < FLOOR_WRITES_MAX;
     if (writes ? !can_write : question->peer >= floor->config.node_count) {
         return;
     }
@@ -249,7 +249,7 @@ static void end_probe(struct floor *floor, uint64_t id)
     struct floor_frame frame = {.kind = FLOOR_TIME_REPLY,
                                 .id = probe->question_id,
                                 .time_ns = time_ns < UINT32_MAX ? (uint32_t)time_ns : UINT32_MAX};
-    floor_link_send(&leader_of(floor)->link, probe->client, &frame, NULL);
+    floor_link_send(&leader_of(floor)->link, probe->client, &frame, nullptr);
     probe->id = 0;
 }
 
@@ -275,7 +275,7 @@ receive_forward(struct floor_node *node, const struct floor_frame *frame, struct
         return;
     }
     node->outstanding = frame->outstanding;
-    if (node->disk != NULL) {
+    if (node->disk != nullptr) {
         queue_write(node, frame->pages, owner, frame->id);
     } else {
         send_head(node, from, FLOOR_ACK, frame->id);
@@ -291,7 +291,7 @@ static void answer_hello(struct floor_node *node, uint64_t id, struct nic_addres
         .identity = {(uint8_t)node->number, (uint8_t)config->node_count, config->durable,
                      config->port_kind},
     };
-    floor_link_send(&node->link, client, &frame, NULL);
+    floor_link_send(&node->link, client, &frame, nullptr);
 }
 
 static void receive_frame(struct floor_node *node, const struct nic_frame *received)
@@ -358,7 +358,7 @@ static int node_open(void *context, uint64_t now_ns, struct fault *fault)
     int result = node->floor->config.durable
                      ? floor_disk_open(&node->disk, node->path, node->event, fault)
                      : 0;
-    if (node->disk != NULL) {
+    if (node->disk != nullptr) {
         floor_disk_register(node->disk, node->floor->payload, ENTRY_BYTES_MAX);
     }
     return result;
@@ -417,9 +417,9 @@ static uint64_t node_deadline_ns(const void *context)
 static void node_close(void *context)
 {
     struct floor_node *node = context;
-    if (node->disk != NULL) {
+    if (node->disk != nullptr) {
         floor_disk_close(node->disk);
-        node->disk = NULL;
+        node->disk = nullptr;
     }
 }
 

@@ -89,7 +89,7 @@ struct floor_node {
     struct floor *floor;
     uint32_t number; /* From 0. */
     struct floor_link link;
-    struct floor_disk *disk;   /* NULL in memory mode. */
+    struct floor_disk *disk;   /* nullptr in memory mode. */
     const char *path;          /* Of a file whose whole length has been written. */
     int event;                 /* The caller's eventfd for the disk; -1: none. */
     struct floor_write queued; /* Until the end of the poll. */

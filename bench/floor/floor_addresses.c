@@ -17,7 +17,7 @@ int floor_addresses_read(const struct option_row *row,
     struct floor_addresses *given = member;
     (void)row;
     *given = (struct floor_addresses){0};
-    if (strchr(text, ':') == NULL) {
+    if (strchr(text, ':') == nullptr) {
         const struct option_row port = {OPTION_NUMBER(struct floor_addresses, port, 1, UINT16_MAX)};
         return option_read_number(&port, text, &given->port, fault) == 0
                    ? 0

@@ -48,9 +48,9 @@ static int ring_open(struct floor_disk *disk)
 
 int floor_disk_open(struct floor_disk **out, const char *path, int event, struct fault *fault)
 {
-    *out = NULL;
+    *out = nullptr;
     struct floor_disk *disk = calloc(1, sizeof(*disk));
-    if (disk == NULL) {
+    if (disk == nullptr) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the floor's writer");
     }
     struct stat status = {0};
@@ -96,7 +96,7 @@ void floor_disk_write(struct floor_disk *disk, const void *buffer, uint32_t byte
     }
 
     struct io_uring_sqe *sqe = io_uring_get_sqe(&disk->ring);
-    ASSERT(sqe != NULL);
+    ASSERT(sqe != nullptr);
     if (buffer == disk->registered) {
         io_uring_prep_write_fixed(sqe, 0, buffer, bytes, disk->offset, 0);
     } else {

@@ -53,7 +53,7 @@ void floor_burst_add(struct floor_burst *burst,
         burst->sends[burst->count++] =
             (struct nic_send){.to = to,
                               .head = head,
-                              .body = bytes > 0 ? payload + sent_bytes : NULL,
+                              .body = bytes > 0 ? payload + sent_bytes : nullptr,
                               .head_bytes = head_bytes,
                               .body_bytes = bytes,
                               .goes_alone = !link->joins};

@@ -61,7 +61,7 @@ static int open_server(struct floor_server *server,
                        struct fault *fault)
 {
     const char *namespace = config->nodes[number].namespace;
-    if (namespace != NULL && enter_namespace(namespace, fault) != 0) {
+    if (namespace != nullptr && enter_namespace(namespace, fault) != 0) {
         return fault_errno(fault);
     }
     struct floor_server_config own = {.floor = config->floor,
@@ -70,7 +70,7 @@ static int open_server(struct floor_server *server,
                                       .loop = config->loop};
     own.floor.leader = number;
     own.loop.cpu = config->nodes[number].cpu;
-    if (config->net == NULL || config->net->kind == NIC_UDP) {
+    if (config->net == nullptr || config->net->kind == NIC_UDP) {
         own.floor.addresses[number].port = 0; /* The node has its own. */
     }
     return floor_server_open(server, &own, fault);
@@ -141,7 +141,7 @@ int floor_nodes_start(struct floor_nodes *nodes,
     ASSERT(nodes->count <= VOTERS_MAX);
     size_t bytes = nodes->count * sizeof(struct process);
     struct process *shared =
-        mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (shared == MAP_FAILED) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the floor");
     }

@@ -21,10 +21,10 @@ struct floor_nodes_config {
     struct floor_config floor; /* For kernel sockets, the ports of its addresses do not count. */
     struct {
         const char *folder;    /* Of its data; not used in memory mode. */
-        const char *namespace; /* Path of its network namespace; NULL: this process's. */
+        const char *namespace; /* Path of its network namespace; nullptr: this process's. */
         int cpu;               /* -1: not pinned. */
     } nodes[VOTERS_MAX];
-    const struct nic_spec *net;   /* NULL: kernel sockets. */
+    const struct nic_spec *net;   /* nullptr: kernel sockets. */
     struct poll_loop_config loop; /* Without `cpu`. */
 };
 

@@ -19,17 +19,17 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "usage: floor-probe PATH DEPTH BYTES SECONDS\n");
         return FAULT_USAGE;
     }
-    uint32_t depth = (uint32_t)strtoul(argv[2], NULL, 10);
-    uint32_t bytes = (uint32_t)strtoul(argv[3], NULL, 10);
+    uint32_t depth = (uint32_t)strtoul(argv[2], nullptr, 10);
+    uint32_t bytes = (uint32_t)strtoul(argv[3], nullptr, 10);
     uint8_t *buffers = aligned_alloc(PAGE_BYTES, (size_t)depth * bytes);
-    struct floor_disk *disk = NULL;
+    struct floor_disk *disk = nullptr;
     struct fault fault = {0};
-    if (buffers == NULL || floor_disk_open(&disk, argv[1], -1, &fault) != 0) {
-        (void)fprintf(stderr, "%s\n", buffers == NULL ? "no memory" : fault.text);
+    if (buffers == nullptr || floor_disk_open(&disk, argv[1], -1, &fault) != 0) {
+        (void)fprintf(stderr, "%s\n", buffers == nullptr ? "no memory" : fault.text);
         return FAULT_ENVIRONMENT;
     }
     memset(buffers, 0x5a, (size_t)depth * bytes);
-    uint64_t end_ns = clock_now_ns() + (uint64_t)(strtod(argv[4], NULL) * (double)NS_PER_SEC);
+    uint64_t end_ns = clock_now_ns() + (uint64_t)(strtod(argv[4], nullptr) * (double)NS_PER_SEC);
     uint64_t submitted = 0;
     uint64_t completed = 0;
     uint64_t total_ns = 0;

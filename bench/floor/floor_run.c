@@ -128,7 +128,7 @@ static bool answers(struct floor_run *floor,
     return false;
 }
 
-/* Return what is wrong with this server, or NULL. */
+/* Return what is wrong with this server, or nullptr. */
 static const char *examine_server(struct floor_run *floor, struct driver *driver, uint32_t number)
 {
     const struct floor_config *servers = &floor->servers;
@@ -148,7 +148,7 @@ static const char *examine_server(struct floor_run *floor, struct driver *driver
     if (number != servers->leader && !answers(floor, driver, floor->client.leader, echo)) {
         return "does not answer that of the leader: give all of them the same --servers";
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A quorum would complete the rounds, but its floor is not that of the whole cluster. So the run
@@ -159,7 +159,7 @@ static void check_servers(struct floor_run *floor, struct driver *driver)
     for (uint32_t i = 0; i < servers->node_count; i++) {
         uint32_t number = (servers->leader + i) % servers->node_count;
         const char *wrong = examine_server(floor, driver, number);
-        if (wrong != NULL) {
+        if (wrong != nullptr) {
             char address[NIC_ADDRESS_BYTES];
             char why[RESULT_TEXT_BYTES + NIC_ADDRESS_BYTES];
             (void)snprintf(why, sizeof(why), "the floor server of node %u at %s %s",
@@ -243,7 +243,7 @@ static void measure(struct floor_run *floor, struct driver *driver, uint64_t len
 {
     uint64_t part_ns = max_u64(length_ns / PART_SHARE, PART_MIN_NS);
     struct floor_client *client = &floor->client;
-    client->joins = client->joins || floor->loop != NULL || ip_is_loopback(client->leader.ip) ||
+    client->joins = client->joins || floor->loop != nullptr || ip_is_loopback(client->leader.ip) ||
                     runs_arrive(floor, driver);
     measure_parts(floor, driver, part_ns);
     struct load_plan plan = {
@@ -256,7 +256,7 @@ static void measure(struct floor_run *floor, struct driver *driver, uint64_t len
         .catch_up_ns = CATCH_UP_NS,
     };
     struct fault none = {0};
-    int code = driver_run(driver, &plan, NULL, &none);
+    int code = driver_run(driver, &plan, nullptr, &none);
     ASSERT(code == 0); /* Only a sender fails a load. */
 }
 
@@ -271,7 +271,7 @@ void floor_run_measure(struct floor_run *floor,
     ASSERT(write_pages >= 1);
     floor->client.write_pages = min_u32(write_pages, ENTRY_PAGES_MAX);
     driver_wait_for(driver, port_set_descriptor(floor->client.ports));
-    if (floor->loop != NULL) {
+    if (floor->loop != nullptr) {
         poll_loop_select(floor->loop, floor->loop_set);
         measure(floor, driver, length_ns);
         poll_loop_select(floor->loop, POLL_LOOP_NONE);
@@ -297,7 +297,7 @@ void floor_run_describe(const struct floor_run *floor, struct result *result)
             }
         }
         const char *port = node->facts[NODE_PORT];
-        if (node->floor_port != NULL && port[0] != '\0' &&
+        if (node->floor_port != nullptr && port[0] != '\0' &&
             strncmp(port, node->floor_port, strlen(node->floor_port)) != 0) {
             result_lacks(result, "a floor over the port of node %u: that is %s, the floor's is %s",
                          node->id, port, node->floor_port);

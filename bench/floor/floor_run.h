@@ -20,7 +20,7 @@ struct floor_run {
     uint32_t loop_set;
     struct floor_nodes nodes;
     char why[RESULT_TEXT_BYTES]; /* Why there are no servers; empty: they answer, or none should. */
-    const char *port_names[VOTERS_MAX]; /* As the servers report them; NULL: not yet. */
+    const char *port_names[VOTERS_MAX]; /* As the servers report them; nullptr: not yet. */
     struct floor_client client;
     struct load load;
     struct histogram *write_ns;

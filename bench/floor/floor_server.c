@@ -21,7 +21,7 @@ static int open_port(struct floor_server *server,
     one.self = floor->addresses[floor->leader];
     one.peers = peers;
     one.frame_bytes_min = wire_head_bytes(WIRE_ENTRY) + FRAGMENT_BYTES_MIN;
-    if (config->listen != NULL) {
+    if (config->listen != nullptr) {
         one.self.ip = config->listen->ip;
     }
     for (uint32_t i = 0; i < floor->node_count; i++) {
@@ -32,7 +32,7 @@ static int open_port(struct floor_server *server,
     return ports_open_one(&server->ports, &one, fault);
 }
 
-/* Start the poll loop. It opens the file at `path`, unless that is NULL. */
+/* Start the poll loop. It opens the file at `path`, unless that is nullptr. */
 static int start_loop(struct floor_server *server, const char *path, struct fault *fault)
 {
     struct floor_node *node = &server->floor.nodes[server->floor.config.leader];
@@ -40,7 +40,7 @@ static int start_loop(struct floor_server *server, const char *path, struct faul
     node->event = server->event;
     server->loop_runs =
         ports_start_loop(&server->ports, &server->loop, floor_task(node), node->event, fault) == 0;
-    node->path = NULL;
+    node->path = nullptr;
     return server->loop_runs ? 0 : fault_errno(fault);
 }
 
@@ -85,7 +85,7 @@ int floor_server_open(struct floor_server *server,
     loop.mem = &server->mem;
     poll_loop_init(&server->loop, &loop);
     return floor.durable ? start_loop_with_file(server, config->folder, fault)
-                         : start_loop(server, NULL, fault);
+                         : start_loop(server, nullptr, fault);
 }
 
 void floor_server_begin(struct floor_server *server)

@@ -15,7 +15,7 @@
 struct floor_server_config {
     struct floor_config floor; /* `leader` is this server. With port 0 the kernel chooses one. */
     struct ports_one port;     /* Only `spec` and the arguments for DPDK. */
-    const struct nic_address *listen; /* Of its node, for the IP address to bind; or NULL. */
+    const struct nic_address *listen; /* Of its node, for the IP address to bind; or nullptr. */
     const char *folder;               /* Of the file, if the floor is durable. */
     struct poll_loop_config loop;
 };

@@ -21,7 +21,7 @@ void driver_init(struct driver *driver, struct mem *mem, const struct driver_con
 int driver_start(struct driver *driver, pid_t replicas, struct fault *fault)
 {
     const struct driver_config *config = &driver->config;
-    idle_init(&driver->idle, config->idle, NULL, 0,
+    idle_init(&driver->idle, config->idle, nullptr, 0,
               config->exclusive_cpu && idle_thread_has_one_cpu());
     idle_share_cpu(&driver->idle, config->common_cpu);
     return watcher_start(&driver->watcher, replicas, fault);
@@ -30,7 +30,7 @@ int driver_start(struct driver *driver, pid_t replicas, struct fault *fault)
 void driver_wait_for(struct driver *driver, int descriptor)
 {
     idle_set_fds(&driver->idle, &descriptor, 1);
-    idle_resume(&driver->idle, NULL);
+    idle_resume(&driver->idle, nullptr);
 }
 
 /* The idle policy may have moved this thread to the replicas' CPU, or back. */
@@ -68,7 +68,7 @@ wait_for_work(void *context, uint64_t before_ns, uint32_t work, uint64_t deadlin
     idle_step(&driver->idle, before_ns, work, work > 0, deadline_ns - WAKE_EARLY_NS);
     uint64_t now_ns = clock_now_ns();
     watch(driver, before_ns, now_ns);
-    if (driver->ticker != NULL) {
+    if (driver->ticker != nullptr) {
         ticker_poll(driver->ticker, now_ns);
     }
     return now_ns;

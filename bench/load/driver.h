@@ -38,7 +38,7 @@ void driver_init(struct driver *driver, struct mem *mem, const struct driver_con
  * The caller stops driver->watcher. */
 MUST_USE int driver_start(struct driver *driver, pid_t replicas, struct fault *fault);
 
-/* Run a load to its last answer. `ticker` may be NULL. Returns as load_loop_run(). */
+/* Run a load to its last answer. `ticker` may be nullptr. Returns as load_loop_run(). */
 MUST_USE int driver_run(struct driver *driver,
                         const struct load_plan *plan,
                         struct ticker *ticker,

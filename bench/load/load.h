@@ -81,8 +81,8 @@ struct load {
     struct histogram *outside;  /* Responses without what pauses explain. */
     struct histogram
         *durable; /* With `early`: from the due time to the commit. The sender fills it. */
-    struct histogram *recent;    /* The caller's, which also gets the responses; NULL: none. */
-    struct pauses *pauses;       /* Receives slow records; NULL: pauses are not watched for. */
+    struct histogram *recent;    /* The caller's, which also gets the responses; nullptr: none. */
+    struct pauses *pauses;       /* Receives slow records; nullptr: pauses are not watched for. */
     struct pauses_effect effect; /* Of pauses on this load. */
 };
 
@@ -116,7 +116,7 @@ uint64_t load_deadline_ns(const struct load *load);
 /* Whether a record is due and not sent. */
 bool load_is_due(const struct load *load, uint64_t now_ns);
 
-/* Return the range of a record that is in flight, or NULL. Valid until the load changes. */
+/* Return the range of a record that is in flight, or nullptr. Valid until the load changes. */
 const struct load_range *load_find(const struct load *load, uint64_t sequence);
 
 /* How many consecutive records from this one on are in flight, up to `count_max`. */
@@ -124,7 +124,7 @@ uint32_t load_count_open(const struct load *load, uint64_t first_sequence, uint3
 
 static inline const struct load_range *load_oldest(const struct load *load)
 {
-    return load->first < load->end ? &load->ranges[load->first] : NULL;
+    return load->first < load->end ? &load->ranges[load->first] : nullptr;
 }
 
 /* End the schedule before its planned end. Answers may still arrive. */

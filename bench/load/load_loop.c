@@ -10,7 +10,7 @@ static uint64_t deadline_ns(const struct load_plan *plan, bool sends, uint64_t n
     if (now_ns < load->end_ns) {
         until_ns = min_u64(until_ns, load->end_ns);
     }
-    if (plan->sender.deadline_ns != NULL) {
+    if (plan->sender.deadline_ns != nullptr) {
         uint64_t timer_ns = plan->sender.deadline_ns(plan->sender.context);
         until_ns = min_u64(until_ns, max_u64(timer_ns, now_ns));
     }

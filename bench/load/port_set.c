@@ -173,7 +173,7 @@ void port_set_close(struct port_set *set)
         (void)close(set->epoll);
         set->has_epoll = false;
     }
-    if (set->mem.base != NULL) {
+    if (set->mem.base != nullptr) {
         mem_close(&set->mem);
     }
 }

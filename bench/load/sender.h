@@ -22,7 +22,7 @@ struct sender {
      * The loop calls this at least every LOAD_LOOP_WAIT_NS. Returns the work done, or -errno with
      * `fault` set. */
     int (*poll)(void *context, struct load *load, uint64_t now_ns, struct fault *fault);
-    /* Return when to call poll() at the latest. NULL: the sender has no timers. */
+    /* Return when to call poll() at the latest. nullptr: the sender has no timers. */
     uint64_t (*deadline_ns)(void *context);
     bool is_foreign; /* Another system answers. It must get the CPU time that polling would take. */
 };

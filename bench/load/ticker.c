@@ -35,8 +35,8 @@ static void *thread_main(void *context)
     for (;;) {
         while (sem_wait(&ticker->wake) != 0) {
         }
-        if (ticker->line.response == NULL) {
-            return NULL;
+        if (ticker->line.response == nullptr) {
+            return nullptr;
         }
         flockfile(stderr);
         fputs(ticker->label, stderr);
@@ -54,8 +54,8 @@ void ticker_start(struct ticker *ticker)
         return;
     }
     ticker->histograms = malloc(2 * sizeof(struct histogram));
-    ticker->started = ticker->histograms != NULL && sem_init(&ticker->wake, 0, 0) == 0 &&
-                      pthread_create(&ticker->thread, NULL, thread_main, ticker) == 0;
+    ticker->started = ticker->histograms != nullptr && sem_init(&ticker->wake, 0, 0) == 0 &&
+                      pthread_create(&ticker->thread, nullptr, thread_main, ticker) == 0;
     if (!ticker->started) {
         fprintf(stderr, "cannot make a thread that prints the rate of each second\n");
         free(ticker->histograms);
@@ -104,13 +104,13 @@ void ticker_stop(struct ticker *ticker)
     while (atomic_load(&ticker->is_busy)) {
         clock_sleep_ns(STOP_NAP_NS);
     }
-    ticker->line.response = NULL;
+    ticker->line.response = nullptr;
     (void)sem_post(&ticker->wake);
-    int result = pthread_join(ticker->thread, NULL);
+    int result = pthread_join(ticker->thread, nullptr);
     ASSERT(result == 0);
     (void)sem_destroy(&ticker->wake);
-    if (ticker->load != NULL) {
-        ticker->load->recent = NULL;
+    if (ticker->load != nullptr) {
+        ticker->load->recent = nullptr;
     }
     free(ticker->histograms);
     ticker->started = false;

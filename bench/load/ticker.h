@@ -14,7 +14,7 @@
 
 /* What happened since the last line. */
 struct ticker_line {
-    struct histogram *response; /* NULL: the thread ends. */
+    struct histogram *response; /* nullptr: the thread ends. */
     uint64_t since_begin_ns;
     uint64_t length_ns;
     struct interval_counts counts;

@@ -30,7 +30,8 @@ static void sleep_until(uint64_t due_ns)
 {
     struct timespec due = {.tv_sec = (time_t)(due_ns / NS_PER_SEC),
                            .tv_nsec = (long)(due_ns % NS_PER_SEC)};
-    (void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &due, NULL); /* A signal ends it early. */
+    (void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &due,
+                          nullptr); /* A signal ends it early. */
 }
 
 static void *thread_main(void *argument)
@@ -68,7 +69,7 @@ static void *thread_main(void *argument)
         }
     }
     (void)close(own_file);
-    return NULL;
+    return nullptr;
 }
 
 int watcher_start(struct watcher *watcher, pid_t replicas, struct fault *fault)
@@ -77,7 +78,7 @@ int watcher_start(struct watcher *watcher, pid_t replicas, struct fault *fault)
     watcher->files[PAUSES_REPLICAS] = replicas != 0 ? cpu_times_open(replicas) : -1;
     watcher->knows_waits = watcher->files[PAUSES_SENDER] >= 0;
     atomic_init(&watcher->stop, false);
-    if (pthread_create(&watcher->thread, NULL, thread_main, watcher) != 0) {
+    if (pthread_create(&watcher->thread, nullptr, thread_main, watcher) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot make a thread that watches for pauses");
     }
     (void)pthread_setname_np(watcher->thread, "thole-watcher"); /* For top(1). */
@@ -138,7 +139,7 @@ void watcher_stop(struct watcher *watcher)
         return;
     }
     atomic_store_explicit(&watcher->stop, true, memory_order_relaxed);
-    int result = pthread_join(watcher->thread, NULL);
+    int result = pthread_join(watcher->thread, nullptr);
     ASSERT(result == 0);
     watcher->started = false;
     for (uint32_t i = 0; i < PAUSES_THREADS; i++) {

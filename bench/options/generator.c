@@ -26,7 +26,7 @@ int generator_read_number(const struct option_row *row,
     uint64_t count = 0;
     (void)row;
     (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(text, "/"), text);
-    if (slash == NULL || !units_parse_number(slash + 1, 1, GENERATORS_MAX, &count) ||
+    if (slash == nullptr || !units_parse_number(slash + 1, 1, GENERATORS_MAX, &count) ||
         !units_parse_number(first, 1, count, &number)) {
         return option_refuse(fault, "is not I/N, such as 2/3 for the second of three (up to %u)",
                              GENERATORS_MAX);
@@ -41,18 +41,18 @@ static double parse_date(const char *text)
 {
     static const char *const forms[] = {"%Y-%m-%dT%H:%M:%S%z", "%Y-%m-%d %H:%M:%S%z", "%H:%M:%S",
                                         "%H:%M"};
-    time_t now = time(NULL);
+    time_t now = time(nullptr);
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
         struct tm date = {0};
         (void)localtime_r(&now, &date);
         date.tm_sec = 0;
         const char *end = strptime(text, forms[i], &date);
-        if (end != NULL && *end == '\0') {
+        if (end != nullptr && *end == '\0') {
             long zone_s = date.tm_gmtoff; /* Of the text, or else the local one. */
             return (double)(timegm(&date) - zone_s);
         }
     }
-    char *end = NULL;
+    char *end = nullptr;
     double seconds = strtod(text + (text[0] == '@'), &end);
     return *end == '\0' ? seconds : 0;
 }
@@ -85,12 +85,12 @@ int generator_check(const struct options *options, struct fault *fault)
     const struct result_generator *generator = &options->generator;
     uint64_t now_ns = clock_wall_ns();
     uint64_t start_ns = generator->start_date_ns;
-    if (generator->number > 0 && (start_ns == 0 || options->config_path == NULL)) {
-        return flags_refuse(flags, "generator", NULL, fault,
+    if (generator->number > 0 && (start_ns == 0 || options->config_path == nullptr)) {
+        return flags_refuse(flags, "generator", nullptr, fault,
                             "--generator needs -c FILE and --start-at WHEN, both the same for all "
                             "generators");
     }
-    if (start_ns != 0 && options->target != NULL) {
+    if (start_ns != 0 && options->target != nullptr) {
         return flags_refuse(flags, "start-at", "target", fault,
                             "--start-at is for thole, not for another --target: leave it out");
     }
@@ -98,7 +98,7 @@ int generator_check(const struct options *options, struct fault *fault)
         char span[UNITS_TEXT_BYTES];
         bool is_past = start_ns < now_ns;
         return flags_refuse(
-            flags, "start-at", NULL, fault,
+            flags, "start-at", nullptr, fault,
             "--start-at is %s %s by this machine's clock: give a time within the next 24 hours",
             units_format_duration(is_past ? now_ns - start_ns : start_ns - now_ns, span),
             is_past ? "ago" : "from now");

@@ -40,8 +40,8 @@ int options_read_cpus(const struct option_row *row,
     return 0;
 }
 
-static const char *const durability_names[] = {[false] = "dsync", [true] = "memory", NULL};
-static const char *const arrival_names[] = {[false] = "poisson", [true] = "uniform", NULL};
+static const char *const durability_names[] = {[false] = "dsync", [true] = "memory", nullptr};
+static const char *const arrival_names[] = {[false] = "poisson", [true] = "uniform", nullptr};
 
 static int
 read_arrivals(const struct option_row *row, const char *text, void *member, struct fault *fault)
@@ -95,10 +95,10 @@ const struct option_row options_load_table[] = {
      OPTION_TEXT(struct options, net_given)},
     {"seed", "N", "Seed of all random numbers (1)",
      OPTION_NUMBER(struct options, seed, 0, INT64_MAX)},
-    {"no-floor", NULL, "Do not measure the floor", OPTION_SWITCH(struct options, no_floor)},
-    {"strict", NULL, "Exit with 1 also when pauses of the machine make the latencies untrusted",
+    {"no-floor", nullptr, "Do not measure the floor", OPTION_SWITCH(struct options, no_floor)},
+    {"strict", nullptr, "Exit with 1 also when pauses of the machine make the latencies untrusted",
      OPTION_SWITCH(struct options, strict)},
-    {"verbose", NULL, "Print the allocated memory too, to stderr",
+    {"verbose", nullptr, "Print the allocated memory too, to stderr",
      OPTION_SWITCH(struct options, verbose), .letter = 'v'},
     OPTION_JSON(struct options, json),
     OPTION_REST(struct options, eal),
@@ -132,7 +132,7 @@ static uint64_t free_bytes_of_node(const struct options *options)
 {
     char path[PATH_MAX];
     struct statvfs space;
-    (void)snprintf(path, sizeof(path), "%s", options->folder != NULL ? options->folder : ".");
+    (void)snprintf(path, sizeof(path), "%s", options->folder != nullptr ? options->folder : ".");
     bool known = statvfs(path, &space) == 0 || statvfs(dirname(path), &space) == 0;
     uint32_t log_count = options->nodes * (options->groups > 0 ? options->groups : 1);
     return known ? (uint64_t)space.f_bavail * space.f_frsize / log_count : 0;
@@ -140,8 +140,8 @@ static uint64_t free_bytes_of_node(const struct options *options)
 
 uint32_t options_saturating_outstanding(const struct options *options)
 {
-    uint32_t count_max = options->target == NULL ? 2 * SESSION_REQUESTS_MAX * REQUEST_RECORDS_MAX
-                                                 : CLUSTER_FRAMES_MAX;
+    uint32_t count_max = options->target == nullptr ? 2 * SESSION_REQUESTS_MAX * REQUEST_RECORDS_MAX
+                                                    : CLUSTER_FRAMES_MAX;
     uint32_t count = options->outstanding;
     while (count < count_max &&
            count * record_body_bytes(options->size_bytes) < 2 * WRITER_WINDOW_BYTES_MAX) {
@@ -250,7 +250,7 @@ struct load_config options_load(const struct options *options)
         .closed = closed,
         .uniform = options->arrivals.is_uniform,
         .burst = closed ? 0 : options->arrivals.burst,
-        .early = options->early && options->target == NULL, /* No other reports its flush. */
+        .early = options->early && options->target == nullptr, /* No other reports its flush. */
         .phase = interleaves ? (double)(generator->number - 1) / generator->count : 0,
         .rate_per_s = closed ? 0 : (double)options->rate_per_s,
         .outstanding_max = options->closed ? options->clients : options->outstanding,
@@ -270,11 +270,11 @@ static void interrupt(int signal_number)
 volatile sig_atomic_t *options_catch_interrupts(void)
 {
     struct sigaction action = {.sa_handler = interrupt, .sa_flags = SA_RESTART};
-    (void)sigaction(SIGINT, &action, NULL);
-    (void)sigaction(SIGTERM, &action, NULL);
+    (void)sigaction(SIGINT, &action, nullptr);
+    (void)sigaction(SIGTERM, &action, nullptr);
     struct sigaction hangup;
-    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN) { /* Not nohup. */
-        (void)sigaction(SIGHUP, &action, NULL);
+    if (sigaction(SIGHUP, nullptr, &hangup) == 0 && hangup.sa_handler != SIG_IGN) { /* Not nohup. */
+        (void)sigaction(SIGHUP, &action, nullptr);
     }
     return &interrupted;
 }
@@ -300,7 +300,7 @@ void options_describe(const struct options *options, const char *command, struct
     config->duration_s = (double)options->duration_ns / 1e9;
     config->warmup_s = (double)options->warmup_ns / 1e9;
     config->seed = options->seed;
-    if (config->idle == NULL) {
+    if (config->idle == nullptr) {
         config->idle = idle_mode_name(options->idle);
         config->idle_words = config->idle;
     }

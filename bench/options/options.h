@@ -46,7 +46,7 @@ struct options {
     uint64_t log_bytes;
     uint64_t retention_bytes;
     uint32_t outstanding;
-    const char *folder; /* NULL: a temporary one in the current folder. */
+    const char *folder; /* nullptr: a temporary one in the current folder. */
     const char *out;
     uint64_t seed;
     bool json;
@@ -55,15 +55,15 @@ struct options {
     bool no_floor;
     bool posix;              /* The demo's disks work without io_uring, which is denied. */
     uint32_t local;          /* Of --local; 0: not given. */
-    const char *config_path; /* Of a running cluster; NULL: the run starts its own. */
+    const char *config_path; /* Of a running cluster; nullptr: the run starts its own. */
     bool force;              /* Its log may have other records. */
-    const char *target;      /* Another system, as typed; NULL: thole. */
+    const char *target;      /* Another system, as typed; nullptr: thole. */
     bool processes;          /* The run starts the nodes as processes of their own. */
-    const char *name;        /* Of the run in reports; NULL: none. */
+    const char *name;        /* Of the run in reports; nullptr: none. */
     uint32_t tail_readers;   /* Readers that follow the end of the log. */
     bool catch_up_reader;    /* A reader begins at the start of the log during the load. */
-    const char *slow_disk;   /* As `start --slow-disk`, for one disk at a time; NULL: none. */
-    const char *net_given;   /* NULL: --net was not given. */
+    const char *slow_disk;   /* As `start --slow-disk`, for one disk at a time; nullptr: none. */
+    const char *net_given;   /* nullptr: --net was not given. */
     uint32_t own_ipv4;       /* Of the client on a DPDK port, with -c; 0: not given. */
     /* Of the floor beside a running cluster: */
     struct floor_addresses floor_servers;
@@ -117,7 +117,7 @@ MUST_USE int options_check_writer_count(const struct options *options,
 
 static inline bool options_has(const struct options *options, const char *flag)
 {
-    return flags_find(&options->flags, flag) != NULL;
+    return flags_find(&options->flags, flag) != nullptr;
 }
 
 /* Return the CPU of the client, which is the last of the list, or -1. */

@@ -23,15 +23,15 @@ read_namespaces(const struct option_row *row, const char *text, void *member, st
 {
     static char paths[VOTERS_MAX * PATH_MAX];
     struct options *options = member;
-    char *rest = NULL;
+    char *rest = nullptr;
     (void)row;
     if (strlen(text) >= sizeof(paths)) {
         return option_refuse(fault, "is too long");
     }
     (void)snprintf(paths, sizeof(paths), "%s", text);
     options->floor_namespace_count = 0;
-    for (char *path = strtok_r(paths, ",", &rest); path != NULL;
-         path = strtok_r(NULL, ",", &rest)) {
+    for (char *path = strtok_r(paths, ",", &rest); path != nullptr;
+         path = strtok_r(nullptr, ",", &rest)) {
         if (options->floor_namespace_count == VOTERS_MAX) {
             return option_refuse(fault, "has more than %u paths", VOTERS_MAX);
         }
@@ -72,8 +72,8 @@ read_ipv4(const struct option_row *row, const char *text, void *ipv4, struct fau
 static int
 read_name(const struct option_row *row, const char *text, void *name, struct fault *fault)
 {
-    json_t *string = json_string(text); /* NULL for invalid UTF-8. */
-    if (string == NULL) {
+    json_t *string = json_string(text); /* nullptr for invalid UTF-8. */
+    if (string == nullptr) {
         return option_refuse(fault, "is not UTF-8: convert it, or use ASCII");
     }
     json_decref(string);
@@ -85,11 +85,11 @@ read_target(const struct option_row *row, const char *text, void *target, struct
 {
     (void)row;
     (void)fault;
-    *(const char **)target = option_is_word(text, "thole") ? NULL : text;
+    *(const char **)target = option_is_word(text, "thole") ? nullptr : text;
     return 0;
 }
 
-static const char *const ack_names[] = {[false] = "durable", [true] = "early", NULL};
+static const char *const ack_names[] = {[false] = "durable", [true] = "early", nullptr};
 
 const struct option_row options_system_table[] = {
     {"workload", "FILE",
@@ -100,8 +100,8 @@ const struct option_row options_system_table[] = {
      OPTION_NUMBER(struct options, local, 1, VOTERS_MAX)},
     {"config", "FILE", "Measure the running cluster of this configuration",
      OPTION_TEXT(struct options, config_path), .letter = 'c'},
-    {"force", NULL, OWN_RECORDS_FORCE_HELP, OPTION_SWITCH(struct options, force)},
-    {"processes", NULL,
+    {"force", nullptr, OWN_RECORDS_FORCE_HELP, OPTION_SWITCH(struct options, force)},
+    {"processes", nullptr,
      "Start each of the --nodes as a process of its own, over udp, as the other targets run",
      OPTION_SWITCH(struct options, processes)},
     {"target", "SYSTEM",
@@ -117,7 +117,7 @@ const struct option_row options_system_table[] = {
      "Up to 8 readers that follow the end of the log, as `thole tail -f` does; implies "
      "--processes without -c (0)",
      OPTION_NUMBER(struct options, tail_readers, 0, OPTIONS_READERS_MAX)},
-    {"catch-up", NULL,
+    {"catch-up", nullptr,
      "Add a reader that catches up from the start of the log under load; implies --processes "
      "without -c",
      OPTION_SWITCH(struct options, catch_up_reader)},
@@ -130,7 +130,7 @@ const struct option_row options_system_table[] = {
      OPTION_GIVEN(struct options, group_given)},
     {"address", "A.B.C.D", "With -c and a DPDK port as --net: the generator's address on that port",
      OPTION_READ(struct options, own_ipv4, read_ipv4)},
-    {"closed", NULL, "A closed loop: each client waits for its answer",
+    {"closed", nullptr, "A closed loop: each client waits for its answer",
      OPTION_SWITCH(struct options, closed)},
     {"floor-servers", "LIST",
      "With -c: measure the floor through the `thole floor serve` beside each "
@@ -179,46 +179,46 @@ const struct option_row options_run_table[] = {
 
 /* ---- Combinations. ---- */
 
-/* Return the flag that asks for readers, or NULL. */
+/* Return the flag that asks for readers, or nullptr. */
 static const char *reader_flag(const struct options *options)
 {
-    return options->tail_readers > 0 ? "readers" : options->catch_up_reader ? "catch-up" : NULL;
+    return options->tail_readers > 0 ? "readers" : options->catch_up_reader ? "catch-up" : nullptr;
 }
 
-/* Return the flag that asks for further clients of thole, which need sockets, or NULL. */
+/* Return the flag that asks for further clients of thole, which need sockets, or nullptr. */
 static const char *socket_flag(const struct options *options)
 {
     return options->writers > 1 ? "writers" : reader_flag(options);
 }
 
-/* Return the flag because of which the run starts servers as processes, or NULL. */
+/* Return the flag because of which the run starts servers as processes, or nullptr. */
 static const char *process_flag(const struct options *options)
 {
-    return options->target != NULL        ? "target"
-           : options->processes           ? "processes"
-           : options->config_path == NULL ? socket_flag(options)
-                                          : NULL;
+    return options->target != nullptr        ? "target"
+           : options->processes              ? "processes"
+           : options->config_path == nullptr ? socket_flag(options)
+                                             : nullptr;
 }
 
-/* Return a flag that moves the floor, or NULL. */
+/* Return a flag that moves the floor, or nullptr. */
 static const char *floor_flag(const struct options *options)
 {
     return options->floor_namespace_count > 0 ? "floor-ns"
            : options->floor_net_given         ? "floor-net"
            : options->floor_ipv4 != 0         ? "floor-address"
-                                              : NULL;
+                                              : nullptr;
 }
 
 bool options_bench_starts_nodes(const struct options *options)
 {
-    return options->target == NULL && process_flag(options) != NULL;
+    return options->target == nullptr && process_flag(options) != nullptr;
 }
 
 /* Return the last of these flags that was given, or else `otherwise`. */
 static const char *
 find_given(const struct options *options, const char *const *flags, const char *otherwise)
 {
-    for (; *flags != NULL; flags++) {
+    for (; *flags != nullptr; flags++) {
         otherwise = options_has(options, *flags) ? *flags : otherwise;
     }
     return otherwise;
@@ -227,10 +227,10 @@ find_given(const struct options *options, const char *const *flags, const char *
 static int check_target(const struct options *options, struct fault *fault)
 {
     static const char *const of_thole[] = {"log-size",  "retention", "net",
-                                           "slow-disk", "groups",    NULL};
+                                           "slow-disk", "groups",    nullptr};
     const struct flags *flags = &options->flags;
     const char *name = find_given(options, of_thole, reader_flag(options));
-    if (name != NULL) {
+    if (name != nullptr) {
         return flags_refuse(flags, name, "target", fault,
                             "--%s is for thole, not for another --target: leave it out", name);
     }
@@ -249,7 +249,7 @@ static int check_target(const struct options *options, struct fault *fault)
                             name, outstanding_max, options->size_bytes);
     }
     if (options->eal.count > 0) {
-        return flags_refuse(flags, "target", NULL, fault,
+        return flags_refuse(flags, "target", nullptr, fault,
                             "arguments after `--` are for DPDK, which another --target "
                             "does not use: leave them out");
     }
@@ -260,57 +260,57 @@ static int check_target(const struct options *options, struct fault *fault)
 static int check_place(const struct options *options, struct fault *fault)
 {
     static const char *const of_new_nodes[] = {"nodes",     "durability", "log-size",
-                                               "retention", "dir",        NULL};
+                                               "retention", "dir",        nullptr};
     const struct flags *flags = &options->flags;
-    const char *configured = find_given(options, of_new_nodes, NULL);
+    const char *configured = find_given(options, of_new_nodes, nullptr);
     const char *starts = process_flag(options);
-    bool is_running = options->config_path != NULL;
+    bool is_running = options->config_path != nullptr;
     if (is_running && options->local != 0) {
         return flags_refuse(flags, "config", "local", fault,
                             "-c measures a running cluster, and --local one in this "
                             "process: give one of them");
     }
-    if (is_running && starts != NULL) {
+    if (is_running && starts != nullptr) {
         return flags_refuse(
             flags, "config", starts, fault,
             "-c measures a running cluster, and --%s starts a new one: give one of them", starts);
     }
-    if (options->local != 0 && starts != NULL) {
+    if (options->local != 0 && starts != nullptr) {
         return flags_refuse(flags, "local", starts, fault,
                             "--local runs replicas in this process, and --%s needs processes of "
                             "their own: give --nodes %u instead",
                             starts, options->local);
     }
-    if (is_running && configured != NULL) {
+    if (is_running && configured != nullptr) {
         return flags_refuse(flags, configured, "config", fault,
                             "--%s: with -c the configuration decides this", configured);
     }
     if (floor_addresses_are_given(&options->floor_servers) &&
-        (!is_running || floor_flag(options) != NULL)) {
+        (!is_running || floor_flag(options) != nullptr)) {
         return flags_refuse(
             flags, "floor-servers", floor_flag(options), fault,
             "--floor-servers needs -c, and replaces --floor-ns, --floor-net and --floor-address");
     }
-    if (starts != NULL && floor_flag(options) != NULL) {
+    if (starts != nullptr && floor_flag(options) != nullptr) {
         return flags_refuse(
             flags, floor_flag(options), starts, fault,
             "--%s is for -c, and --%s starts servers on 127.0.0.1: give one of them",
             floor_flag(options), starts);
     }
-    if (options->slow_disk != NULL && (is_running || starts != NULL)) {
+    if (options->slow_disk != nullptr && (is_running || starts != nullptr)) {
         return flags_refuse(flags, "slow-disk", is_running ? "config" : starts, fault,
                             "--slow-disk needs replicas in this process: start nodes with `thole "
                             "start --slow-disk`, and measure them with -c alone");
     }
     if (options->force && !is_running) {
-        return flags_refuse(flags, "force", NULL, fault,
+        return flags_refuse(flags, "force", nullptr, fault,
                             "--force is for the log of a running cluster: give -c FILE too");
     }
     if (options->own_ipv4 != 0 && !is_running) {
-        return flags_refuse(flags, "address", NULL, fault,
+        return flags_refuse(flags, "address", nullptr, fault,
                             "--address is for the port of a generator: give -c FILE and --net too");
     }
-    if (options->slow_disk != NULL && options->memory) {
+    if (options->slow_disk != nullptr && options->memory) {
         return flags_refuse(flags, "slow-disk", "durability", fault,
                             "--slow-disk: --durability memory uses no disk: give one of "
                             "them");
@@ -321,12 +321,12 @@ static int check_place(const struct options *options, struct fault *fault)
 static int check_groups(const struct options *options, struct fault *fault)
 {
     const struct flags *flags = &options->flags;
-    if (options->group_given && options->config_path == NULL) {
-        return flags_refuse(flags, "group", NULL, fault,
+    if (options->group_given && options->config_path == nullptr) {
+        return flags_refuse(flags, "group", nullptr, fault,
                             "--group chooses a group of a running cluster: give -c FILE too, or "
                             "--groups N for new groups");
     }
-    if (options->generator.count > 1 && reader_flag(options) != NULL) {
+    if (options->generator.count > 1 && reader_flag(options) != nullptr) {
         return flags_refuse(flags, "generator", reader_flag(options), fault,
                             "--%s follows the records of one generator: give one of them",
                             reader_flag(options));
@@ -349,15 +349,15 @@ static int check_writers(const struct options *options, struct fault *fault)
                             "many, or leave it out",
                             limit, options->writers);
     }
-    if (options->target == NULL && options->size_bytes < RECORD_PAYLOAD_NUMBERED_BYTES) {
+    if (options->target == nullptr && options->size_bytes < RECORD_PAYLOAD_NUMBERED_BYTES) {
         return flags_refuse(flags, "writers", "size", fault,
                             "--writers: each record names its writer, so that it can be verified: "
                             "give a --size of %u or more",
                             RECORD_PAYLOAD_NUMBERED_BYTES);
     }
-    bool is_udp = options->net_given == NULL ||
+    bool is_udp = options->net_given == nullptr ||
                   (nic_spec_parse(options->net_given, &spec) && spec.kind == NIC_UDP);
-    if (options->config_path == NULL && (!is_udp || options->eal.count > 0)) {
+    if (options->config_path == nullptr && (!is_udp || options->eal.count > 0)) {
         return flags_refuse(
             flags, "writers", "net", fault,
             "--writers on a DPDK port needs running nodes: start them and give -c, or leave out "
@@ -370,7 +370,7 @@ static int check_writers(const struct options *options, struct fault *fault)
  * more records would only wait in the library. Nothing like that is known of another system. */
 static uint32_t open_loop_outstanding(const struct options *options)
 {
-    uint32_t count_max = options->target != NULL
+    uint32_t count_max = options->target != nullptr
                              ? floor_outstanding_max(LOAD_OUTSTANDING_MAX, options->size_bytes)
                              : options->writers * options_saturating_outstanding(options);
     double due_count = (double)options->rate_per_s * (double)options->duration_ns / 1e9;
@@ -385,14 +385,14 @@ int options_bench_apply(struct options *options, struct fault *fault)
 {
     const struct flags *flags = &options->flags;
     if (options_apply(options, fault) != 0 ||
-        (options->target != NULL && check_target(options, fault) != 0) ||
+        (options->target != nullptr && check_target(options, fault) != 0) ||
         check_place(options, fault) != 0 || check_groups(options, fault) != 0 ||
         (options->writers > 1 && check_writers(options, fault) != 0) ||
         generator_check(options, fault) != 0) {
         return fault_errno(fault);
     }
     if (options_has(options, "clients") && !options->closed) {
-        return flags_refuse(flags, "clients", NULL, fault, "--clients needs --closed");
+        return flags_refuse(flags, "clients", nullptr, fault, "--clients needs --closed");
     }
     if (options->local != 0 && options_has(options, "nodes") && options->nodes != options->local) {
         return flags_refuse(flags, "local", "nodes", fault,

@@ -36,9 +36,9 @@ static const struct option_row report_options[] = {
      OPTION_TEXT(struct report_flags, output), .letter = 'o'},
     {"dygraphs", "PATH", "The charting library: dygraph.min.js or its folder (" LIBRARY_FOLDER ")",
      OPTION_TEXT(struct report_flags, dygraphs)},
-    {"json", NULL, "Print one JSON object instead of the page's path",
+    {"json", nullptr, "Print one JSON object instead of the page's path",
      OPTION_SWITCH(struct report_flags, json), .letter = 'j'},
-    {NULL, "DIR", "name the folder of a run; `thole bench run --out DIR` makes one",
+    {nullptr, "DIR", "name the folder of a run; `thole bench run --out DIR` makes one",
      OPTION_WORDS(struct report_flags, paths), .required = true},
     {0},
 };
@@ -66,7 +66,7 @@ static int
 write_file(const char *path, const json_t *data, const struct library *library, struct fault *fault)
 {
     FILE *out = fopen(path, "we");
-    if (out != NULL) {
+    if (out != nullptr) {
         html_write(out, data, library);
     }
     int error = -file_close_written(out);
@@ -74,7 +74,7 @@ write_file(const char *path, const json_t *data, const struct library *library, 
         return 0;
     }
     struct stat status;
-    if (out != NULL && lstat(path, &status) == 0 && S_ISREG(status.st_mode)) {
+    if (out != nullptr && lstat(path, &status) == 0 && S_ISREG(status.st_mode)) {
         (void)unlink(path);
     }
     return fault_set(fault, FAULT_ENVIRONMENT, "cannot write %s: %s; name another file with -o",
@@ -114,7 +114,7 @@ static bool holds_binary_data(const char *path, const struct stat *status)
 {
     char bytes[513];
     size_t count = S_ISREG(status->st_mode) ? file_read(bytes, sizeof bytes, "%s", path) : 0;
-    return S_ISBLK(status->st_mode) || memchr(bytes, '\0', count) != NULL;
+    return S_ISBLK(status->st_mode) || memchr(bytes, '\0', count) != nullptr;
 }
 
 /* Find the file that -o means, and create its folder. Returns 0 or -errno. */
@@ -153,8 +153,8 @@ static int report_run(void *arguments)
     struct library library = {0};
     char path[PATH_BYTES];
     int code = saved_runs_read(&report->saved, report->paths.list, report->paths.count, &fault);
-    json_t *data = code == 0 ? page_data(&report->saved, &fault) : NULL;
-    bool is_read = data != NULL && library_open(&library, report->dygraphs, &fault) == 0;
+    json_t *data = code == 0 ? page_data(&report->saved, &fault) : nullptr;
+    bool is_read = data != nullptr && library_open(&library, report->dygraphs, &fault) == 0;
     if (is_read && writes_to_stdout(report)) {
         html_write(stdout, data, &library);
     } else if (is_read && choose_file(report, path, &fault) == 0 &&

@@ -35,7 +35,7 @@ static const unsigned char page_script[] = {
 static void write_data(FILE *out, const json_t *data)
 {
     char *text = json_dumps(data, JSON_COMPACT | JSON_REAL_PRECISION(JSON_DIGITS));
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     for (const char *c = text; *c != '\0'; c++) {
         if (*c == '<') {
             fputs("\\u003c", out);
@@ -85,8 +85,8 @@ write_part(FILE *out, const char *mark, const json_t *data, const struct library
     } else if (begins_with(mark, "{{library}}")) {
         write_script(out, library->script);
     } else if (begins_with(mark, "{{licence}}")) {
-        write_text(out, library->licence != NULL ? library->licence
-                                                 : "The notice is at the top of its script.");
+        write_text(out, library->licence != nullptr ? library->licence
+                                                    : "The notice is at the top of its script.");
     } else {
         ASSERT(begins_with(mark, "{{script}}"));
         write_script(out, (const char *)page_script);
@@ -96,7 +96,7 @@ write_part(FILE *out, const char *mark, const json_t *data, const struct library
 void html_write(FILE *out, const json_t *data, const struct library *library)
 {
     const char *rest = (const char *)page_template;
-    for (const char *mark = strstr(rest, "{{"); mark != NULL; mark = strstr(rest, "{{")) {
+    for (const char *mark = strstr(rest, "{{"); mark != nullptr; mark = strstr(rest, "{{")) {
         (void)fwrite(rest, 1, (size_t)(mark - rest), out);
         write_part(out, mark, data, library);
         rest = strstr(mark, "}}") + 2;

@@ -17,7 +17,7 @@
 #define SCRIPT_NAME "dygraph.min.js"
 #define SOURCE_MAP  "\n//# sourceMappingURL="
 
-/* Returns the text of the licence that belongs to the script in `folder`, or NULL. */
+/* Returns the text of the licence that belongs to the script in `folder`, or nullptr. */
 static char *read_licence(const char *folder)
 {
     /* Debian's place, then those of the library's own archive. */
@@ -32,7 +32,7 @@ static char *read_licence(const char *folder)
             return input.text;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static int refuse(const char *cause, struct fault *fault)
@@ -56,14 +56,14 @@ int library_open(struct library *library, const char *place, struct fault *fault
     if (input_open(&input, path, &cause) != 0) {
         return refuse(cause.text, fault);
     }
-    if (strstr(input.text, "Dygraph") == NULL) {
+    if (strstr(input.text, "Dygraph") == nullptr) {
         input_close(&input);
         fault_set(&cause, FAULT_ENVIRONMENT, "%s is not " SCRIPT_NAME, path);
         return refuse(cause.text, fault);
     }
     /* A browser's debugger would request the source map, which the page does not have. */
     char *source_map = strstr(input.text, SOURCE_MAP);
-    if (source_map != NULL) {
+    if (source_map != nullptr) {
         *source_map = '\0';
     }
     *library = (struct library){.script = input.text, .licence = read_licence(dirname(path))};

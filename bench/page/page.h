@@ -15,7 +15,7 @@ MUST_USE int run_files_read(const struct saved_file *run, json_t *object, struct
 
 /* ---- page_data.c ---- */
 
-/* `saved` is grouped. Returns a new reference, or NULL with `fault` set if a file is broken. */
+/* `saved` is grouped. Returns a new reference, or nullptr with `fault` set if a file is broken. */
 json_t *page_data(const struct saved_runs *saved, struct fault *fault);
 
 /* ---- library.c ---- */
@@ -24,7 +24,7 @@ json_t *page_data(const struct saved_runs *saved, struct fault *fault);
 
 struct library {
     char *script;  /* With the notice at its top. */
-    char *licence; /* The full text; NULL if none is installed with the library. */
+    char *licence; /* The full text; nullptr if none is installed with the library. */
 };
 
 /* `place` is the library's script or its folder. Returns 0, or -errno with nothing to close. */

@@ -80,7 +80,7 @@ static json_t *group_json(const struct saved_group *group, uint32_t shown)
     json_t *object = json_pack("{s:O, s:o, s:o, s:o, s:i, s:o, s:o}", "system", group->system,
                                "load", load_json(group), "runs", runs, "refused_shares", shares,
                                "shown", (int)shown, "metrics", metrics_json(group), "notes", notes);
-    ASSERT(object != NULL);
+    ASSERT(object != nullptr);
     return object;
 }
 
@@ -123,13 +123,13 @@ json_t *page_data(const struct saved_runs *saved, struct fault *fault)
         json_array_append_new(groups, group);
         if (run_files_read(&saved->groups[i].runs[shown], group, fault) != 0) {
             json_decref(groups);
-            return NULL;
+            return nullptr;
         }
     }
     json_t *data = json_pack("{s:s, s:o, s:o, s:o, s:O, s:o}", "version", build_version, "groups",
                              groups, "sweeps", summaries_json(saved, SAVED_SWEEP), "failovers",
                              summaries_json(saved, SAVED_FAILOVER), "unfinished", saved->unfinished,
                              "unfair", unfair_json(saved));
-    ASSERT(data != NULL);
+    ASSERT(data != nullptr);
     return data;
 }

@@ -26,7 +26,7 @@ static const struct input_rule interval_rules[] = {
 static bool parse_hgrm_row(const char *line, double columns[HGRM_COLUMNS])
 {
     for (uint32_t i = 0; i < HGRM_COLUMNS; i++) {
-        char *end = NULL;
+        char *end = nullptr;
         columns[i] = strtod(line, &end);
         if (end == line || !(columns[i] >= 0 && columns[i] <= (double)INT64_MAX)) {
             return false;
@@ -41,7 +41,7 @@ static json_t *parse_distribution(struct input *input, struct fault *fault)
     json_t *points = json_array();
     double columns[HGRM_COLUMNS] = {0};
     bool has_footer = false; /* A histogram without samples has no row, but it has this. */
-    for (const char *line = input_line(input); line != NULL; line = input_line(input)) {
+    for (const char *line = input_line(input); line != nullptr; line = input_line(input)) {
         has_footer = has_footer || line[0] == '#';
         if (line[0] == '#' || strncmp(line, "Value", strlen("Value")) == 0) {
             continue;
@@ -52,7 +52,7 @@ static json_t *parse_distribution(struct input *input, struct fault *fault)
                 "%s:%u: not a row of a .hgrm file: a value, a percentile from 0 to 1, a count",
                 input->path, input->line);
             json_decref(points);
-            return NULL;
+            return nullptr;
         }
         json_array_append_new(points, json_pack("[f, f]", columns[HGRM_PERCENTILE],
                                                 round(columns[HGRM_VALUE] * NS_PER_US)));
@@ -62,7 +62,7 @@ static json_t *parse_distribution(struct input *input, struct fault *fault)
                   "%s:%u: the file ends before the percentile 1: it is truncated", input->path,
                   input->line > 0 ? input->line : 1);
         json_decref(points);
-        return NULL;
+        return nullptr;
     }
     return json_pack("{s:f, s:o}", "count", columns[HGRM_COUNT], "points", points);
 }
@@ -71,20 +71,20 @@ static json_t *parse_distribution(struct input *input, struct fault *fault)
 static json_t *parse_intervals(struct input *input, struct fault *fault)
 {
     json_t *intervals = json_array();
-    for (const char *line = input_line(input); line != NULL; line = input_line(input)) {
+    for (const char *line = input_line(input); line != nullptr; line = input_line(input)) {
         json_t *all = input_object(input, line, fault);
         json_t *drawn = json_object();
-        bool is_good = all != NULL;
+        bool is_good = all != nullptr;
         for (size_t i = 0; is_good && i < sizeof(interval_rules) / sizeof(interval_rules[0]); i++) {
             json_t *value = input_at(all, interval_rules[i].keys);
-            json_object_set(drawn, interval_rules[i].keys, value != NULL ? value : json_null());
+            json_object_set(drawn, interval_rules[i].keys, value != nullptr ? value : json_null());
             is_good = input_check(input, all, &interval_rules[i], fault) == 0;
         }
         json_decref(all);
         json_array_append_new(intervals, drawn);
         if (!is_good) {
             json_decref(intervals);
-            return NULL;
+            return nullptr;
         }
     }
     return intervals;
@@ -92,13 +92,13 @@ static json_t *parse_intervals(struct input *input, struct fault *fault)
 
 static json_t *parse_machine(struct input *input, struct fault *fault)
 {
-    return input_object(input, NULL, fault);
+    return input_object(input, nullptr, fault);
 }
 
 static const struct {
     const char *key;
     const char *name;
-    json_t *(*parse)(struct input *input, struct fault *fault); /* NULL with `fault` set. */
+    json_t *(*parse)(struct input *input, struct fault *fault); /* nullptr with `fault` set. */
 } files[] = {
     {"response", "response.hgrm", parse_distribution},
     {"floor", "floor.hgrm", parse_distribution},
@@ -110,7 +110,7 @@ int run_files_read(const struct saved_file *run, json_t *object, struct fault *f
 {
     const char *result_path = run->path;
     const char *slash = strrchr(result_path, '/');
-    const char *name = slash != NULL ? slash + 1 : result_path;
+    const char *name = slash != nullptr ? slash + 1 : result_path;
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         char path[2 * PATH_MAX];
         struct stat status;
@@ -119,14 +119,14 @@ int run_files_read(const struct saved_file *run, json_t *object, struct fault *f
                        files[i].name);
         bool absent = stat(path, &status) == 0 ? !S_ISREG(status.st_mode) : errno == ENOENT;
         absent = absent || strcmp(name, SAVED_RESULT_NAME) != 0;
-        if (run->sum != NULL && files[i].parse != parse_machine) {
+        if (run->sum != nullptr && files[i].parse != parse_machine) {
             input.text = out_folder_text(files[i].name, &run->sum->result, &input.bytes);
         } else if (!absent && input_open(&input, path, fault) != 0) {
             return -EINVAL;
         }
-        json_t *value = input.text != NULL ? files[i].parse(&input, fault) : json_null();
+        json_t *value = input.text != nullptr ? files[i].parse(&input, fault) : json_null();
         input_close(&input);
-        if (value == NULL) {
+        if (value == nullptr) {
             return -EINVAL;
         }
         json_object_set_new(object, files[i].key, value);

@@ -18,7 +18,7 @@ void byte_buffer_append(struct byte_buffer *buffer, const void *data, size_t byt
     if (buffer->capacity_bytes - buffer->used_bytes < bytes) {
         buffer->capacity_bytes = 2 * (buffer->used_bytes + bytes);
         uint8_t *larger = realloc(buffer->data, buffer->capacity_bytes);
-        ASSERT(larger != NULL);
+        ASSERT(larger != nullptr);
         buffer->data = larger;
     }
     memcpy(buffer->data + buffer->used_bytes, data, bytes);
@@ -116,7 +116,7 @@ void connection_close(struct connection *connection)
 {
     if (connection->open) {
         /* A forked process may have a copy of the socket, which would keep it in the set. */
-        (void)epoll_ctl(connection->epoll, EPOLL_CTL_DEL, connection->socket, NULL);
+        (void)epoll_ctl(connection->epoll, EPOLL_CTL_DEL, connection->socket, nullptr);
         (void)close(connection->socket);
     }
     byte_buffer_fini(&connection->output);

@@ -125,7 +125,7 @@ static void send_call(struct etcd *etcd, struct target_range records, const uint
 {
     do { /* The writers take turns, as far as they have room. */
         etcd->writer = (etcd->writer + 1) % etcd->group.config.writer_count;
-    } while (etcd->channels[etcd->writer].first_free == NULL);
+    } while (etcd->channels[etcd->writer].first_free == nullptr);
     struct grpc_call *call = grpc_begin(
         &etcd->channels[etcd->writer],
         (size_t)records.count * (etcd->group.config.record_bytes + RECORD_OVERHEAD_BYTES));
@@ -220,10 +220,10 @@ static void etcd_close(struct target *target)
 /* etcd reads each flag from a variable, too. The user's own could name another cluster. */
 static void remove_etcd_variables(void)
 {
-    for (size_t i = 0; environ[i] != NULL;) {
+    for (size_t i = 0; environ[i] != nullptr;) {
         const char *variable = environ[i];
         char *name = strndup(variable, strcspn(variable, "="));
-        ASSERT(name != NULL);
+        ASSERT(name != nullptr);
         if (strncmp(name, "ETCD_", strlen("ETCD_")) == 0) {
             (void)unsetenv(name);
         }
@@ -254,7 +254,7 @@ static int start_server(struct etcd *etcd, uint32_t server, struct fault *fault)
     (void)snprintf(name, sizeof name, "n%u", server + 1);
     /* clang-format off */
     const char *argv[] = {
-        NULL,
+        nullptr,
         "--name", name,
         "--data-dir", peer_group_folder(&etcd->group, server, folder),
         "--listen-client-urls", format_url(etcd->ports[server], client_url),
@@ -266,8 +266,8 @@ static int start_server(struct etcd *etcd, uint32_t server, struct fault *fault)
         "--election-timeout", "5000", /* In ms. A disk that stalls must not end the run. */
         "--logger", "zap",
         "--log-level", "error", /* A warning about each slow request would cost time. */
-        config->storage == TARGET_DURABLE ? NULL : "-" NO_FSYNC_FLAG,
-        NULL,
+        config->storage == TARGET_DURABLE ? nullptr : "-" NO_FSYNC_FLAG,
+        nullptr,
     };
     /* clang-format on */
     return peer_group_start(&etcd->group, argv, fault);
@@ -337,7 +337,7 @@ static bool lacks_no_fsync(const struct peer_group *group)
     for (uint32_t i = 0; i < group->count && !lacks; i++) {
         char line[CHILD_TEXT_BYTES];
         file_read_line(line, sizeof line, "%s", group->children[i].messages);
-        lacks = strstr(line, "not defined: " NO_FSYNC_FLAG) != NULL;
+        lacks = strstr(line, "not defined: " NO_FSYNC_FLAG) != nullptr;
     }
     return lacks;
 }
@@ -349,7 +349,7 @@ int target_open_etcd(struct target **target,
     static const struct target_ops ops = {etcd_send, etcd_poll, etcd_count, etcd_close};
     static const struct peer_group_kind etcd_kind = {"etcd", "etcd", "etcd-server", &ops};
     struct etcd *etcd = calloc(1, sizeof *etcd);
-    ASSERT(etcd != NULL);
+    ASSERT(etcd != nullptr);
     *target = &etcd->group.target;
     if (peer_group_open(&etcd->group, &etcd_kind, config, fault) != 0 ||
         free_ports_find(SOCK_STREAM, 2 * config->node_count, etcd->ports, fault) != 0) {

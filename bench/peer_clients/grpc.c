@@ -61,9 +61,9 @@ static int on_header(nghttp2_session *session,
     const char *name = (const char *)nghttp2_rcbuf_get_buf(name_buffer).base;
     nghttp2_vec value = nghttp2_rcbuf_get_buf(value_buffer);
     uint64_t status = 0;
-    if (call != NULL && strcmp(name, "grpc-message") == 0) {
+    if (call != nullptr && strcmp(name, "grpc-message") == 0) {
         copy_printable(call->error, value);
-    } else if (call != NULL && strcmp(name, "grpc-status") == 0 &&
+    } else if (call != nullptr && strcmp(name, "grpc-status") == 0 &&
                units_parse_number((const char *)value.base, 0, UINT32_MAX, &status)) {
         call->status = (uint32_t)status;
     }
@@ -81,7 +81,7 @@ static int on_data(nghttp2_session *session,
     (void)flags;
     (void)context;
     struct grpc_call *call = nghttp2_session_get_stream_user_data(session, stream);
-    if (call != NULL) {
+    if (call != nullptr) {
         size_t kept_bytes = min_u64(bytes, GRPC_RESPONSE_BYTES - call->response_bytes);
         memcpy(call->response + call->response_bytes, data, kept_bytes);
         call->response_bytes += kept_bytes;
@@ -93,7 +93,7 @@ static int on_close(nghttp2_session *session, int32_t stream, uint32_t error, vo
 {
     struct grpc_channel *channel = context;
     struct grpc_call *call = nghttp2_session_get_stream_user_data(session, stream);
-    if (call == NULL) {
+    if (call == nullptr) {
         return 0;
     }
     if (call->status != GRPC_OK && call->error[0] == '\0') {
@@ -111,7 +111,7 @@ static int on_close(nghttp2_session *session, int32_t stream, uint32_t error, vo
 /* Returns 0, or an error of libnghttp2. */
 static int open_session(struct grpc_channel *channel)
 {
-    nghttp2_session_callbacks *callbacks = NULL;
+    nghttp2_session_callbacks *callbacks = nullptr;
     int result = nghttp2_session_callbacks_new(&callbacks);
     if (result != 0) {
         return result;
@@ -141,7 +141,7 @@ int grpc_open(struct grpc_channel *channel, const struct grpc_config *config, st
     ASSERT(channel->connection.open);
     channel->config = *config;
     channel->calls = calloc(config->call_count, sizeof *channel->calls);
-    if (channel->calls == NULL || open_session(channel) != 0) {
+    if (channel->calls == nullptr || open_session(channel) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "out of memory for %u gRPC calls",
                          config->call_count);
     }
@@ -157,13 +157,13 @@ int grpc_open(struct grpc_channel *channel, const struct grpc_config *config, st
 struct grpc_call *grpc_begin(struct grpc_channel *channel, size_t message_bytes_max)
 {
     struct grpc_call *call = channel->first_free;
-    ASSERT(call != NULL);
+    ASSERT(call != nullptr);
     channel->first_free = call->next_free;
     if (call->buffer_bytes < GRPC_PREFIX_BYTES + message_bytes_max) {
         free(call->buffer);
         call->buffer_bytes = GRPC_PREFIX_BYTES + message_bytes_max;
         call->buffer = calloc(1, call->buffer_bytes);
-        ASSERT(call->buffer != NULL);
+        ASSERT(call->buffer != nullptr);
     }
     /* A stream that ends without a status has failed. */
     *call = (struct grpc_call){.request = call->buffer + GRPC_PREFIX_BYTES,
@@ -199,7 +199,7 @@ void grpc_submit(struct grpc_channel *channel,
         header("te", "trailers"),
     };
     nghttp2_data_provider body = {.source.ptr = call, .read_callback = read_request};
-    int32_t stream = nghttp2_submit_request(channel->session, NULL, headers,
+    int32_t stream = nghttp2_submit_request(channel->session, nullptr, headers,
                                             sizeof headers / sizeof headers[0], &body, call);
     if (stream < 0) {
         channel->error = stream;
@@ -213,7 +213,7 @@ static int fail(const struct grpc_channel *channel, const char *why, struct faul
 
 int grpc_flush(struct grpc_channel *channel, struct fault *fault)
 {
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     ssize_t bytes = 0;
     while ((bytes = nghttp2_session_mem_send(channel->session, &data)) > 0) {
         byte_buffer_append(&channel->connection.output, data, (size_t)bytes);
@@ -249,7 +249,7 @@ void grpc_close(struct grpc_channel *channel)
 {
     nghttp2_session_del(channel->session);
     connection_close(&channel->connection);
-    for (uint32_t i = 0; channel->calls != NULL && i < channel->config.call_count; i++) {
+    for (uint32_t i = 0; channel->calls != nullptr && i < channel->config.call_count; i++) {
         free(channel->calls[i].buffer);
     }
     free(channel->calls);

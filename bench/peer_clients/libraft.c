@@ -115,7 +115,8 @@ static int start_server(struct libraft *libraft, uint32_t server, struct fault *
     const struct target_config *config = &libraft->group.config;
     char folder[PATH_MAX];
     char numbers[3 + VOTERS_MAX][NUMBER_BYTES];
-    const char *argv[6 + VOTERS_MAX] = {NULL, peer_group_folder(&libraft->group, server, folder)};
+    const char *argv[6 + VOTERS_MAX] = {nullptr,
+                                        peer_group_folder(&libraft->group, server, folder)};
     for (uint32_t i = 0; i < 3 + config->node_count; i++) {
         uint32_t number = i == 0   ? server + 1
                           : i == 1 ? config->record_bytes
@@ -145,7 +146,7 @@ int target_open_libraft(struct target **target,
 {
     static const struct target_ops ops = {libraft_send, libraft_poll, libraft_count, libraft_close};
     static const struct peer_group_kind kind = {"libraft", PROGRAM, .ops = &ops};
-    if (config->argument != NULL) {
+    if (config->argument != nullptr) {
         return fault_set(fault, FAULT_USAGE, "--target libraft takes nothing after its name");
     }
     if (config->storage != TARGET_DURABLE) {
@@ -153,7 +154,7 @@ int target_open_libraft(struct target **target,
                          target_storage_flag(config->storage));
     }
     struct libraft *libraft = calloc(1, sizeof *libraft);
-    ASSERT(libraft != NULL);
+    ASSERT(libraft != nullptr);
     struct peer_group *group = &libraft->group;
     *target = &group->target;
     if (peer_group_open(group, &kind, config, fault) != 0 || find_program(libraft, fault) != 0 ||

@@ -31,7 +31,7 @@ struct nats {
     uint32_t leader; /* From 0. */
     uint64_t query_number;
     bool is_answered;
-    json_t *answer; /* To that query; NULL: no server could take it. */
+    json_t *answer; /* To that query; nullptr: no server could take it. */
     struct peer_writers writers;
 };
 
@@ -61,11 +61,12 @@ static void receive_message(struct nats *nats, const struct message *message)
     const struct target_config *config = &nats->group.config;
     if (message->token[0] != QUERY_MARK) {
         bool is_stored = !message->has_headers && memmem(message->payload, message->payload_bytes,
-                                                         error, strlen(error)) == NULL;
-        struct target_range record = {strtoull(message->token, NULL, 10), 1};
+                                                         error, strlen(error)) == nullptr;
+        struct target_range record = {strtoull(message->token, nullptr, 10), 1};
         config->answered(config->context, record, is_stored);
-    } else if (strtoull(message->token + 1, NULL, 10) == nats->query_number && !nats->is_answered) {
-        nats->answer = json_loadb(message->payload, message->payload_bytes, 0, NULL);
+    } else if (strtoull(message->token + 1, nullptr, 10) == nats->query_number &&
+               !nats->is_answered) {
+        nats->answer = json_loadb(message->payload, message->payload_bytes, 0, nullptr);
         nats->is_answered = true;
     }
 }
@@ -78,7 +79,7 @@ receive_operation(struct nats *nats, struct peer_writer *writer, size_t at, stru
     const char *line = (const char *)writer->input.data + at;
     const size_t input_bytes = writer->input.used_bytes - at;
     const char *end = memchr(line, '\n', input_bytes);
-    if (end == NULL) {
+    if (end == nullptr) {
         return 0;
     }
     const size_t line_bytes = (size_t)(end + 1 - line);
@@ -92,10 +93,10 @@ receive_operation(struct nats *nats, struct peer_writer *writer, size_t at, stru
     }
     const char *dot = memrchr(line, '.', line_bytes);
     const char *blank = memrchr(line, ' ', line_bytes);
-    if (dot == NULL || blank == NULL) {
+    if (dot == nullptr || blank == nullptr) {
         return fault_set(fault, FAULT_FAILED, "NATS sent a message with an unexpected subject");
     }
-    const struct message message = {dot + 1, end + 1, strtoul(blank, NULL, 10), line[0] == 'H'};
+    const struct message message = {dot + 1, end + 1, strtoul(blank, nullptr, 10), line[0] == 'H'};
     const size_t bytes = line_bytes + message.payload_bytes + strlen("\r\n");
     if (bytes > input_bytes) {
         return 0;
@@ -158,13 +159,13 @@ static int add_writer(struct nats *nats, uint32_t server, struct fault *fault)
     return connection_flush(&writer->connection, fault);
 }
 
-/* Ask JetStream about the stream. `nats->answer` is NULL if no answer has come in time. */
+/* Ask JetStream about the stream. `nats->answer` is nullptr if no answer has come in time. */
 static int query(struct nats *nats, const char *verb, const char *body, struct fault *fault)
 {
     struct peer_writer *writer = peer_writers_next(&nats->writers);
     char line[2 * LINE_BYTES];
     json_decref(nats->answer);
-    nats->answer = NULL;
+    nats->answer = nullptr;
     nats->is_answered = false;
     (void)snprintf(
         line, sizeof line, "PUB $JS.API.STREAM.%s." STREAM " a.%td.%c%" PRIu64 " %zu\r\n%s\r\n",
@@ -188,10 +189,10 @@ static uint32_t answered_leader(const struct nats *nats)
     const uint32_t count = nats->group.count;
     const json_t *cluster = json_object_get(nats->answer, "cluster");
     const char *name = json_string_value(json_object_get(cluster, "leader"));
-    if (json_object_get(nats->answer, "state") == NULL) {
+    if (json_object_get(nats->answer, "state") == nullptr) {
         return 0;
     }
-    unsigned long number = name != NULL && name[0] == 'n' ? strtoul(name + 1, NULL, 10) : 0;
+    unsigned long number = name != nullptr && name[0] == 'n' ? strtoul(name + 1, nullptr, 10) : 0;
     return count == 1 ? 1 : number <= count ? (uint32_t)number : 0;
 }
 
@@ -263,7 +264,7 @@ static int read_version(struct nats *nats, struct fault *fault)
     struct child child = {0};
     char path[PATH_MAX];
     char text[CHILD_TEXT_BYTES];
-    const char *argv[] = {NULL, "--version", NULL};
+    const char *argv[] = {nullptr, "--version", nullptr};
     (void)snprintf(path, sizeof path, "%s/version.log", group->config.folder);
     if (peer_group_run(group, &child, argv, path, fault) != 0) {
         return fault_errno(fault);
@@ -284,7 +285,7 @@ static bool write_config(const struct nats *nats, uint32_t server, const char *p
 {
     const uint32_t count = nats->group.config.node_count;
     FILE *file = fopen(path, "we");
-    if (file == NULL) {
+    if (file == nullptr) {
         return false;
     }
     fprintf(file, "server_name: n%u\nlisten: \"127.0.0.1:%u\"\njetstream %s\n", server + 1,
@@ -310,8 +311,8 @@ static int start_server(struct nats *nats, uint32_t server, struct fault *fault)
                          strerror(errno));
     }
     const char *argv[] = {
-        NULL, "--config", path, "--store_dir", peer_group_folder(&nats->group, server, folder),
-        NULL};
+        nullptr, "--config", path, "--store_dir", peer_group_folder(&nats->group, server, folder),
+        nullptr};
     return peer_group_start(&nats->group, argv, fault);
 }
 
@@ -340,7 +341,7 @@ int target_open_nats(struct target **target,
                          REPLICAS_MAX);
     }
     struct nats *nats = calloc(1, sizeof *nats);
-    ASSERT(nats != NULL);
+    ASSERT(nats != nullptr);
     *target = &nats->group.target;
     int result = peer_group_open(&nats->group, &kind, config, fault);
     if (result != 0 || read_version(nats, fault) != 0 ||

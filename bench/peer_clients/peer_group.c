@@ -47,10 +47,10 @@ int peer_group_run(const struct peer_group *group,
 {
     const struct peer_group_kind *kind = group->kind;
     const char *given = group->config.argument;
-    argv[0] = given != NULL ? given : kind->program;
+    argv[0] = given != nullptr ? given : kind->program;
     const struct child_config config = {.argv = argv, .messages = messages};
     int result = child_start(child, &config, fault);
-    if (result == -ENOENT && given == NULL) {
+    if (result == -ENOENT && given == nullptr) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%s is not on PATH. Name the program with --target %s:FILE; `bench/peers "
                   "--prepare %s` in thole's source gets one without installing it. Or install it, "
@@ -78,7 +78,7 @@ int peer_group_start(struct peer_group *group, const char **argv, struct fault *
     }
     int descriptor = pidfd_open(child->pid, 0);
     group->end_descriptors[group->count++] = descriptor;
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = nullptr};
     if (descriptor < 0 || epoll_ctl(group->epoll, EPOLL_CTL_ADD, descriptor, &event) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot watch the process of %s: %s", kind->name,
                          strerror(errno));
@@ -154,8 +154,8 @@ int peer_group_poll(struct peer_group *group, peer_group_ready ready, struct fau
     int result = 0;
     for (int i = 0; i < event_count && result == 0; i++) {
         struct connection *connection = events[i].data.ptr;
-        result = connection != NULL ? ready(&group->target, connection, fault)
-                                    : check_running(group, fault);
+        result = connection != nullptr ? ready(&group->target, connection, fault)
+                                       : check_running(group, fault);
     }
     return result;
 }

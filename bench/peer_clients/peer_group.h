@@ -55,7 +55,7 @@ MUST_USE int peer_group_run(const struct peer_group *group,
                             const char *messages,
                             struct fault *fault);
 
-/* Create the next server's folder and start it. `argv` ends with NULL; argv[0] is set here. */
+/* Create the next server's folder and start it. `argv` ends with nullptr; argv[0] is set here. */
 MUST_USE int peer_group_start(struct peer_group *group, const char **argv, struct fault *fault);
 
 /* Begin a wait with a time limit. `awaited` completes the sentence "etcd did not ...". */

@@ -57,13 +57,13 @@ static int
 client_open(struct redis *redis, struct client *client, uint32_t server, struct fault *fault)
 {
     client->reader = redisReaderCreate();
-    ASSERT(client->reader != NULL);
+    ASSERT(client->reader != nullptr);
     return peer_group_connect(&redis->group, &client->connection, redis->ports[server], fault);
 }
 
 static void client_close(struct client *client)
 {
-    if (client->reader != NULL) {
+    if (client->reader != nullptr) {
         redisReaderFree(client->reader);
     }
     connection_close(&client->connection);
@@ -84,17 +84,17 @@ static int client_transfer(struct client *client, struct fault *fault)
     return bytes < 0 ? -EIO : 0;
 }
 
-/* Get the next complete reply, or NULL. The caller frees it. Returns 0, or -errno with `fault` set
- * if the reply is an error. */
+/* Get the next complete reply, or nullptr. The caller frees it. Returns 0, or -errno with `fault`
+ * set if the reply is an error. */
 static int client_next_reply(struct client *client, redisReply **reply, struct fault *fault)
 {
-    void *object = NULL;
+    void *object = nullptr;
     if (redisReaderGetReply(client->reader, &object) != REDIS_OK) {
         fault_set(fault, FAULT_FAILED, "cannot read a reply of Redis: %s", client->reader->errstr);
         return -EIO;
     }
     *reply = object;
-    if (*reply == NULL || (*reply)->type != REDIS_REPLY_ERROR) {
+    if (*reply == nullptr || (*reply)->type != REDIS_REPLY_ERROR) {
         return 0;
     }
     if (strncmp((*reply)->str, "OOM ", strlen("OOM ")) == 0) {
@@ -109,22 +109,22 @@ static int client_next_reply(struct client *client, redisReply **reply, struct f
 }
 
 /* Send one command in Redis's inline form, and wait for its reply, which the caller frees. Returns
- * NULL with `fault` set if that fails. */
+ * nullptr with `fault` set if that fails. */
 static redisReply *
 query(struct redis *redis, struct client *client, const char *command, struct fault *fault)
 {
     append_text(&client->connection.output, command);
     append_text(&client->connection.output, "\r\n");
     for (;;) {
-        redisReply *reply = NULL;
+        redisReply *reply = nullptr;
         if (client_transfer(client, fault) != 0) {
             (void)peer_group_explain(&redis->group, fault);
-            return NULL;
+            return nullptr;
         }
         if (client_next_reply(client, &reply, fault) != 0) {
-            return NULL;
+            return nullptr;
         }
-        if (reply != NULL || peer_group_wait(&redis->group, fault) != 0) {
+        if (reply != nullptr || peer_group_wait(&redis->group, fault) != 0) {
             return reply;
         }
     }
@@ -135,7 +135,7 @@ static int
 query_number(struct redis *redis, const char *command, uint64_t *number, struct fault *fault)
 {
     redisReply *reply = query(redis, &redis->clients[0], command, fault);
-    if (reply == NULL) {
+    if (reply == nullptr) {
         return fault_errno(fault);
     }
     *number = (uint64_t)reply->integer;
@@ -209,11 +209,11 @@ static int read_batch(struct target *target, struct connection *connection, stru
         return -EIO;
     }
     for (;;) {
-        redisReply *reply = NULL;
+        redisReply *reply = nullptr;
         if (client_next_reply(client, &reply, fault) != 0) {
             return -EIO;
         }
-        if (reply == NULL) {
+        if (reply == nullptr) {
             return 0;
         }
         long long number = reply->type == REDIS_REPLY_INTEGER ? reply->integer : -1;
@@ -278,7 +278,7 @@ static int start_server(struct redis *redis, uint32_t server, struct fault *faul
     char folder[PATH_MAX];
     /* clang-format off */
     const char *argv[] = {
-        NULL,
+        nullptr,
         "--bind", "127.0.0.1",
         "--port", format_number(redis->ports[server], port),
         "--dir", peer_group_folder(&redis->group, server, folder),
@@ -290,9 +290,9 @@ static int start_server(struct redis *redis, uint32_t server, struct fault *faul
         "--repl-diskless-sync-delay", "0",
         /* A replica that lags is not disconnected, because its return would need a full copy. */
         "--client-output-buffer-limit", "replica", "0", "0", "0",
-        server == 0 ? NULL : "--replicaof",
+        server == 0 ? nullptr : "--replicaof",
         "127.0.0.1", format_number(redis->ports[0], primary_port),
-        NULL,
+        nullptr,
     };
     /* clang-format on */
     return peer_group_start(&redis->group, argv, fault);
@@ -302,19 +302,19 @@ static int start_server(struct redis *redis, uint32_t server, struct fault *faul
  * replica rewrites its append-only file, and does not flush until that is done. */
 static bool is_ready(const char *info)
 {
-    return strstr(info, "\nloading:0") != NULL &&
-           strstr(info, "\nmaster_link_status:down") == NULL &&
-           strstr(info, "\naof_rewrite_in_progress:0") != NULL &&
-           strstr(info, "\naof_rewrite_scheduled:0") != NULL;
+    return strstr(info, "\nloading:0") != nullptr &&
+           strstr(info, "\nmaster_link_status:down") == nullptr &&
+           strstr(info, "\naof_rewrite_in_progress:0") != nullptr &&
+           strstr(info, "\naof_rewrite_scheduled:0") != nullptr;
 }
 
 /* Valkey also reports the version of Redis that it is compatible with. */
 static void read_product(const char *info, struct target *target)
 {
     const char *of_valkey = strstr(info, "valkey_version:");
-    const char *line = of_valkey != NULL ? of_valkey : strstr(info, "redis_version:");
-    const char *value = line != NULL ? strchr(line, ':') + 1 : "";
-    (void)snprintf(target->name, TARGET_TEXT_BYTES, of_valkey != NULL ? "valkey" : "redis");
+    const char *line = of_valkey != nullptr ? of_valkey : strstr(info, "redis_version:");
+    const char *value = line != nullptr ? strchr(line, ':') + 1 : "";
+    (void)snprintf(target->name, TARGET_TEXT_BYTES, of_valkey != nullptr ? "valkey" : "redis");
     (void)snprintf(target->version, TARGET_TEXT_BYTES, "%.*s", (int)strcspn(value, "\r\n"), value);
 }
 
@@ -325,7 +325,7 @@ static int await_server(struct redis *redis, uint32_t server, struct fault *faul
     int result = client_open(redis, &client, server, fault);
     for (bool ready = false; result == 0 && !ready;) {
         redisReply *reply = query(redis, &client, "INFO", fault);
-        if (reply == NULL) {
+        if (reply == nullptr) {
             result = fault_errno(fault);
             break;
         }
@@ -368,7 +368,7 @@ int target_open_redis(struct target **target,
                       struct fault *fault)
 {
     struct redis *redis = calloc(1, sizeof *redis);
-    ASSERT(redis != NULL);
+    ASSERT(redis != nullptr);
     *target = &redis->group.target;
     bool is_valkey = strcmp(config->system, "valkey") == 0;
     if (peer_group_open(&redis->group, is_valkey ? &valkey_kind : &redis_kind, config, fault) !=

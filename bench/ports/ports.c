@@ -62,7 +62,7 @@ bool ports_spec_parse(const char *text, struct ports_spec *spec)
     enum nic_kind kind = spec->spec.kind;
     if (kind == NIC_AF_PACKET || kind == NIC_AF_XDP) {
         const char *mark = strstr(spec->spec.device, NUMBER_MARK);
-        return mark != NULL && strchr(mark + 1, '%') == NULL;
+        return mark != nullptr && strchr(mark + 1, '%') == nullptr;
     }
     return kind == NIC_RING || kind == NIC_UDP; /* Nothing here connects ports of other kinds. */
 }
@@ -72,7 +72,7 @@ static struct nic_spec numbered_spec(const struct nic_spec *all, uint32_t number
 {
     struct nic_spec spec = *all;
     const char *mark = strstr(all->device, NUMBER_MARK);
-    ASSERT(mark != NULL);
+    ASSERT(mark != nullptr);
     (void)snprintf(spec.device, sizeof(spec.device), "%.*s%u%s", (int)(mark - all->device),
                    all->device, number, mark + strlen(NUMBER_MARK));
     return spec;
@@ -198,7 +198,7 @@ static int open_next(struct ports *ports,
 int ports_open_one(struct ports *ports, const struct ports_one *config, struct fault *fault)
 {
     *ports = (struct ports){.spec = {.kind = NIC_UDP}, .count = 1};
-    if (config->spec != NULL) {
+    if (config->spec != nullptr) {
         ports->spec = *config->spec;
     }
     return open_next(ports, config, 0, fault);
@@ -372,7 +372,7 @@ static int give_keys(struct ports *ports,
                      struct fault *fault)
 {
     ASSERT(number < ports->open_count);
-    ASSERT(ports->keyed[number] == NULL);
+    ASSERT(ports->keyed[number] == nullptr);
     struct nic **keyed = &ports->keyed[number];
     *keyed = ports->nics[number];
     int result = source.drawn != nullptr ? port_keys_set(keyed, source.drawn, owner, fault)
@@ -420,8 +420,8 @@ int ports_give_all_keys(struct ports *ports, uint64_t cluster, struct fault *fau
 void ports_close(struct ports *ports)
 {
     for (uint32_t i = 0; i < ports->open_count; i++) {
-        nic_close(ports->keyed[i] != NULL ? ports->keyed[i] : ports->nics[i]);
-        ports->keyed[i] = NULL;
+        nic_close(ports->keyed[i] != nullptr ? ports->keyed[i] : ports->nics[i]);
+        ports->keyed[i] = nullptr;
     }
     if (ports->open_count > 0 && ports->spec.kind != NIC_UDP && !ports->is_channel) {
         dpdk_port_count -= ports->open_count;

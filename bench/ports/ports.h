@@ -61,7 +61,7 @@ MUST_USE int
 ports_open(struct ports *ports, const struct ports_config *config, struct fault *fault);
 
 struct ports_one {
-    const struct nic_spec *spec;     /* Not NIC_RING. NULL: a kernel socket. */
+    const struct nic_spec *spec;     /* Not NIC_RING. nullptr: a kernel socket. */
     struct nic_address self;         /* For NIC_UDP, address or port 0: the kernel chooses. */
     const struct nic_address *peers; /* To which it will send, as far as they are known. */
     uint32_t peer_count;
@@ -78,7 +78,7 @@ ports_open_one(struct ports *ports, const struct ports_one *config, struct fault
 void ports_adopt_channel(struct ports *ports, struct nic *channel);
 
 /* Set keyed[number] to that port with the keys of the file, or to the port itself if `path` is
- * NULL. Returns as above. */
+ * nullptr. Returns as above. */
 MUST_USE int ports_give_keys(struct ports *ports,
                              uint32_t number,
                              const char *path,

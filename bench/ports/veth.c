@@ -95,12 +95,12 @@ int veth_open(uint32_t veth_count, uint32_t mtu, bool needs_root, struct fault *
     char output[OUTPUT_BYTES] = "";
     int output_fd = memfd_create("ip", 0); /* `ip` writes to it. */
     (void)snprintf(command, sizeof(command), "ip -batch - >/proc/self/fd/%d 2>&1", output_fd);
-    FILE *ip = output_fd < 0 ? NULL : popen(command, "we");
-    if (ip != NULL) {
+    FILE *ip = output_fd < 0 ? nullptr : popen(command, "we");
+    if (ip != nullptr) {
         write_commands(ip, veth_count, mtu);
         result = pclose(ip);
     }
-    if (ip == NULL || result != 0) {
+    if (ip == nullptr || result != 0) {
         ssize_t bytes = output_fd < 0 ? 0 : pread(output_fd, output, sizeof(output) - 1, 0);
         output[bytes > 0 ? strcspn(output, "\n") : 0] = '\0';
         result = fault_set(

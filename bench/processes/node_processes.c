@@ -56,7 +56,7 @@ static int create_config(struct node_processes *nodes, struct fault *fault)
     }
     (void)snprintf(nodes->path, sizeof nodes->path, "%s/" CONFIG_FILE_DEFAULT, nodes->folder.path);
     FILE *file = fopen(nodes->path, "we");
-    if (file != NULL) {
+    if (file != nullptr) {
         print_config(file, &nodes->config, ports);
     }
     if (file_close_written(file) != 0) {
@@ -98,7 +98,7 @@ run_command(struct node_processes *nodes, const char *command, uint8_t node, str
         argv[count++] = "--idle";
         argv[count++] = idle_mode_name(config->idle);
     }
-    if (starts && config->cpus != NULL) {
+    if (starts && config->cpus != nullptr) {
         for (uint32_t group = 0; group < config->group_count; group++) {
             (void)snprintf(cpus + strlen(cpus), NUMBER_BYTES, "%s%d", group > 0 ? "," : "",
                            config->cpus[(node - 1u) * config->group_count + group]);
@@ -180,7 +180,7 @@ int node_processes_wait_healthy(struct node_processes *nodes, struct fault *faul
 {
     uint64_t limit_ns = HEALTHY_WAIT_NS + HEALTHY_ELECTIONS * nodes->cluster.election_max_ns;
     struct cluster_view *view = &nodes->view;
-    if (cluster_open(view, &nodes->cluster, NULL, fault) != 0) {
+    if (cluster_open(view, &nodes->cluster, nullptr, fault) != 0) {
         return fault_errno(fault);
     }
     view->status_timeout_ns = ASK_RESEND_NS;

@@ -16,7 +16,7 @@
 #include <signal.h>
 
 struct node_processes_config {
-    const char *folder; /* The value of --dir; NULL: a temporary folder. */
+    const char *folder; /* The value of --dir; nullptr: a temporary folder. */
     uint32_t node_count;
     uint32_t group_count; /* 0: one. */
     bool durable;
@@ -26,7 +26,7 @@ struct node_processes_config {
     uint64_t election_max_ns;
     uint64_t heartbeat_ns;
     enum idle_mode idle;
-    const int *cpus; /* For each node in turn, one for each group; NULL: any. */
+    const int *cpus; /* For each node in turn, one for each group; nullptr: any. */
     const volatile sig_atomic_t *interrupted;
 };
 

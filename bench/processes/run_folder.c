@@ -26,19 +26,19 @@ static bool is_empty(const char *path)
 static int create(const char *given, char path[RUN_FOLDER_PATH_BYTES])
 {
     char parent[PATH_MAX];
-    if ((given != NULL && mkdir(given, 0755) != 0 && errno != EEXIST) ||
-        realpath(given != NULL ? given : ".", parent) == NULL) {
+    if ((given != nullptr && mkdir(given, 0755) != 0 && errno != EEXIST) ||
+        realpath(given != nullptr ? given : ".", parent) == nullptr) {
         return errno;
     }
-    bool inside = given == NULL || !is_empty(parent);
+    bool inside = given == nullptr || !is_empty(parent);
     int bytes = snprintf(path, RUN_FOLDER_PATH_BYTES, "%s%s", parent, inside ? NEW_FOLDER : "");
     if (bytes >= (int)RUN_FOLDER_PATH_BYTES) {
         return ENAMETOOLONG;
     }
-    if (inside && mkdtemp(path) == NULL) {
+    if (inside && mkdtemp(path) == nullptr) {
         return errno;
     }
-    if (inside && given != NULL) {
+    if (inside && given != nullptr) {
         fprintf(stderr, "%s is not empty: the files of this run are in %s\n",
                 name_shown(given).text, name_shown(path).text);
     }
@@ -47,7 +47,7 @@ static int create(const char *given, char path[RUN_FOLDER_PATH_BYTES])
 
 int run_folder_open(struct run_folder *folder, const char *given, struct fault *fault)
 {
-    *folder = (struct run_folder){.temporary = given == NULL};
+    *folder = (struct run_folder){.temporary = given == nullptr};
     int error = create(given, folder->path);
     if (error != 0) {
         folder->path[0] = '\0';
@@ -55,7 +55,7 @@ int run_folder_open(struct run_folder *folder, const char *given, struct fault *
             fault, FAULT_ENVIRONMENT,
             "cannot make the run's folder in %.256s: %s; run where you may write, or name a "
             "folder with --dir",
-            given != NULL ? given : "the current folder", strerror(error));
+            given != nullptr ? given : "the current folder", strerror(error));
     }
     return 0;
 }

@@ -15,9 +15,9 @@ struct run_folder {
     bool temporary;
 };
 
-/* `given` is the value of --dir, or NULL for a temporary folder in the current one. A given folder
- * is created if it is missing. If it contains files, the run gets a new folder inside it, whose
- * name goes to stderr. Returns 0, or -errno with `fault` set. */
+/* `given` is the value of --dir, or nullptr for a temporary folder in the current one. A given
+ * folder is created if it is missing. If it contains files, the run gets a new folder inside it,
+ * whose name goes to stderr. Returns 0, or -errno with `fault` set. */
 MUST_USE int run_folder_open(struct run_folder *folder, const char *given, struct fault *fault);
 
 /* Remove a temporary folder with all that it contains. The servers have ended. */

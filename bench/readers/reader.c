@@ -134,7 +134,7 @@ static void *thread_main(void *context)
         alive = reader->catches_up ? step_catching_up(reader) : step(reader);
     }
     atomic_store(&reader->has_failed, !alive);
-    return NULL;
+    return nullptr;
 }
 
 int reader_start(struct reader *reader, struct fault *fault)
@@ -145,7 +145,7 @@ int reader_start(struct reader *reader, struct fault *fault)
     if (!reader->catches_up) {
         fetch_range(&reader->log.fetch, first_offset, FETCH_NO_END);
     }
-    if (pthread_create(&reader->thread, NULL, thread_main, reader) != 0) {
+    if (pthread_create(&reader->thread, nullptr, thread_main, reader) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT,
                          "cannot make a thread for a reader: lower --readers");
     }
@@ -158,7 +158,7 @@ void reader_join(struct reader *reader)
 {
     if (reader->started) {
         ASSERT(atomic_load(&reader->feed->stop));
-        int result = pthread_join(reader->thread, NULL);
+        int result = pthread_join(reader->thread, nullptr);
         ASSERT(result == 0);
         reader->started = false;
     }

@@ -54,9 +54,9 @@ int readers_open(struct readers **out, const struct readers_config *config, stru
     uint32_t count = config->tail_count + config->catch_up;
     uint64_t bytes = READER_DUE_SLOTS * sizeof(uint64_t) + sizeof(struct histogram) + PAGE_BYTES;
     struct readers *readers = calloc(1, sizeof(*readers) + count * sizeof(struct reader));
-    if (readers == NULL || mem_open(&readers->mem, bytes) != 0) {
+    if (readers == nullptr || mem_open(&readers->mem, bytes) != 0) {
         free(readers);
-        *out = NULL;
+        *out = nullptr;
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the readers");
     }
     *out = readers;
@@ -67,7 +67,7 @@ int readers_open(struct readers **out, const struct readers_config *config, stru
             mem_alloc(&readers->mem, "readers: due times", READER_DUE_SLOTS, sizeof(uint64_t), 64),
         .measured_sequence = UINT64_MAX,
     };
-    (void)pthread_mutex_init(&readers->feed.lock, NULL);
+    (void)pthread_mutex_init(&readers->feed.lock, nullptr);
     readers->latency =
         mem_alloc(&readers->mem, "readers: latency", 1, sizeof(struct histogram), 64);
     if (find_end(readers, fault) != 0) {
@@ -86,7 +86,7 @@ int readers_open(struct readers **out, const struct readers_config *config, stru
 
 void readers_close(struct readers *readers)
 {
-    if (readers == NULL) {
+    if (readers == nullptr) {
         return;
     }
     atomic_store(&readers->feed.stop, true);

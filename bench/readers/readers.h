@@ -56,7 +56,7 @@ MUST_USE int readers_settle(struct readers *readers, struct fault *fault);
 /* Stop the readers, and fill in result->readers, whose histogram lives until readers_close(). */
 void readers_finish(struct readers *readers, struct result *result);
 
-/* `readers` may be NULL. */
+/* `readers` may be nullptr. */
 void readers_close(struct readers *readers);
 
 #endif

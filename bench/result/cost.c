@@ -26,7 +26,7 @@ static struct cost_count number_at(const char *text, uint32_t field)
 {
     uint64_t value = 0;
     for (uint32_t i = 0; i <= field; i++) {
-        char *end = NULL;
+        char *end = nullptr;
         value = strtoull(text, &end, 10);
         if (end == text) {
             return unknown;
@@ -93,7 +93,7 @@ static void add_descendants(const struct cost_meter *meter, struct cost_sample *
     struct folder all;
     folder_open(&all, "/proc");
     while (folder_next(&all)) {
-        pid_t pid = (pid_t)strtol(all.name, NULL, 10);
+        pid_t pid = (pid_t)strtol(all.name, nullptr, 10);
         uint32_t i = server_of(meter, pid);
         if (i == meter->server_count) {
             continue;
@@ -140,7 +140,7 @@ void cost_meter_init(struct cost_meter *meter,
         meter->sum.cpu_ns[i] = zero;
         meter->sum.disk_bytes[i] = zero;
     }
-    if (folder == NULL) {
+    if (folder == nullptr) {
         return;
     }
     struct disk_device device;

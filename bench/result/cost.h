@@ -52,7 +52,7 @@ struct cost_meter {
 
 /* Prepare to measure these processes, each with all its threads and its descendants, and the
  * device below `folder`. A pid of 0 is a server that cannot be seen from here. `folder` may be
- * NULL. Calling it again forgets what was measured. */
+ * nullptr. Calling it again forgets what was measured. */
 void cost_meter_init(struct cost_meter *meter,
                      const pid_t *servers,
                      uint32_t server_count,

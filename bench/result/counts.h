@@ -36,7 +36,7 @@ struct verify_result {
     uint64_t records; /* Read from the longest file. */
     uint64_t foreign; /* Those of other clients among them. */
     uint64_t bytes_read;
-    const char *why; /* The first error; NULL: none. */
+    const char *why; /* The first error; nullptr: none. */
 };
 
 static inline bool verify_has_bad_records(const struct verify_result *verify)

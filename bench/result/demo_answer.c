@@ -21,7 +21,7 @@ static void print_commit(const struct result *result, FILE *out)
     const struct histogram *floor = result->floors.commit;
     fputs(result->config.durable ? "A durable commit took " : "A commit in memory took ", out);
     print_times(result->response, out);
-    if (floor == NULL || !histogram_supports(floor, 50) || result_beats_floor(result)) {
+    if (floor == nullptr || !histogram_supports(floor, 50) || result_beats_floor(result)) {
         fputs("; this run has no valid floor.\n", out);
         return;
     }
@@ -30,7 +30,7 @@ static void print_commit(const struct result *result, FILE *out)
     fputs(".\n", out);
 }
 
-/* Return what to make of the tail; NULL: it is the engine's. */
+/* Return what to make of the tail; nullptr: it is the engine's. */
 static const char *tail_advice(const struct result *result)
 {
     if (result->tail.stall == STAGES_DISK_OR_NODE) {
@@ -40,7 +40,7 @@ static const char *tail_advice(const struct result *result)
         return "That tail is a stall of the disk, not the engine's work: repeat on an idle disk.";
     }
     if (result->latency_why[0] == '\0') {
-        return NULL;
+        return nullptr;
     }
     if (result->warmup_too_short) {
         return "These times are too high, because the machine was cold: give a longer --warmup.";

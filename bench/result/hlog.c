@@ -101,7 +101,7 @@ static bool write_histogram(const struct interval *interval, struct buffers *buf
 bool hlog_write(const struct intervals *intervals, double began_s, FILE *out)
 {
     struct buffers *buffers = malloc(sizeof(*buffers));
-    bool written = buffers != NULL;
+    bool written = buffers != nullptr;
     fprintf(out,
             "#[Histogram log format version 1.3]\n"
             "#[Responses in ns, by the time of their answers]\n"

@@ -44,7 +44,7 @@ void intervals_init(struct intervals *intervals, struct mem *mem, uint64_t durat
 
 void intervals_restart(struct intervals *intervals, uint64_t now_ns)
 {
-    intervals->count = intervals->slots != NULL ? INTERVALS_SLOTS_MAX : 0;
+    intervals->count = intervals->slots != nullptr ? INTERVALS_SLOTS_MAX : 0;
     intervals->begin_ns = now_ns;
     for (uint32_t i = 0; i < intervals->count; i++) {
         struct interval *interval = &intervals->slots[i];
@@ -148,7 +148,7 @@ uint64_t intervals_lasted_ns(const struct intervals *intervals, uint32_t number)
 bool intervals_end_refusing(const struct intervals *intervals)
 {
     bool has_refused = false;
-    for (uint32_t i = intervals != NULL ? intervals->count : 0; i-- > 0;) {
+    for (uint32_t i = intervals != nullptr ? intervals->count : 0; i-- > 0;) {
         const struct interval_counts *counts = &intervals->slots[i].counts;
         if (counts->acked > 0) {
             return false;

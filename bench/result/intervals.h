@@ -34,7 +34,7 @@ struct interval {
 };
 
 struct intervals {
-    struct interval *slots; /* NULL: no intervals are kept. */
+    struct interval *slots; /* nullptr: no intervals are kept. */
     uint32_t count;         /* Of the slots that may be used; after intervals_finish(), that are. */
     uint64_t length_ns;
     uint64_t begin_ns; /* Of the first interval. */
@@ -76,7 +76,7 @@ void intervals_finish(struct intervals *intervals, uint64_t now_ns);
 uint64_t intervals_lasted_ns(const struct intervals *intervals, uint32_t number);
 
 /* After intervals_finish(): whether the system has answered only with refusals for the last tenth
- * of the time, as one does whose storage is full. `intervals` may be NULL. */
+ * of the time, as one does whose storage is full. `intervals` may be nullptr. */
 bool intervals_end_refusing(const struct intervals *intervals);
 
 void interval_histogram(const struct interval *interval, struct histogram *response);

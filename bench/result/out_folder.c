@@ -59,7 +59,7 @@ static bool write_intervals(const struct result *result, FILE *out)
 {
     const struct intervals *intervals = result->intervals;
     struct histogram *response = malloc(sizeof(*response));
-    bool written = response != NULL;
+    bool written = response != nullptr;
     for (uint32_t i = 0; i < intervals->count && written; i++) {
         const struct interval *interval = &intervals->slots[i];
         interval_histogram(interval, response);
@@ -82,10 +82,10 @@ static struct out_file file_at(const struct result *result, uint32_t number)
 {
     const struct out_file files[FILE_COUNT] = {
         {"machine.json", true, write_machine},
-        {"intervals.ndjson", result->intervals != NULL, write_intervals},
-        {"response.hlog", result->intervals != NULL, write_hlog},
+        {"intervals.ndjson", result->intervals != nullptr, write_intervals},
+        {"response.hlog", result->intervals != nullptr, write_hlog},
         {"response.hgrm", true, .histogram = result->response},
-        {"floor.hgrm", result->floors.commit != NULL, .histogram = result->floors.commit},
+        {"floor.hgrm", result->floors.commit != nullptr, .histogram = result->floors.commit},
         {"tail.hgrm", result->readers.tail_count > 0, .histogram = result->readers.tail_latency},
         {OUT_GENERATOR_NAME, result->generator.count > 1, write_generator},
         {RESULT_NAME, true, write_result},
@@ -94,17 +94,17 @@ static struct out_file file_at(const struct result *result, uint32_t number)
     return files[number];
 }
 
-/* `out` is NULL if it could not be opened. Returns false with errno set. */
+/* `out` is nullptr if it could not be opened. Returns false with errno set. */
 static bool write_and_close(struct out_file file, const struct result *result, FILE *out)
 {
-    if (out == NULL) {
+    if (out == nullptr) {
         return false;
     }
     errno = ENOMEM; /* Unless a write fails. */
-    if (file.write == NULL) {
+    if (file.write == nullptr) {
         histogram_write_hgrm(file.histogram, out, NS_PER_US);
     }
-    bool is_written = file.write == NULL || file.write(result, out);
+    bool is_written = file.write == nullptr || file.write(result, out);
     return file_close_written(out) == 0 && is_written;
 }
 
@@ -249,7 +249,7 @@ int out_folder_write_summary(
     char path[PATH_MAX];
     folder = choose_folder(folder, name, ended_early, aside);
     FILE *out = fopen(draft_of(folder, name, draft), "we");
-    bool is_written = out != NULL && result_dump(json_incref(summary), JSON_INDENT(2), out);
+    bool is_written = out != nullptr && result_dump(json_incref(summary), JSON_INDENT(2), out);
     json_decref(summary);
     (void)path_of(folder, name, path);
     if (file_close_written(out) == 0 && is_written && rename(draft, path) == 0) {
@@ -267,7 +267,7 @@ char *out_folder_text(const char *name, const struct result *result, size_t *byt
     for (uint32_t i = 1; strcmp(file.name, name) != 0; i++) {
         file = file_at(result, i);
     }
-    char *text = NULL;
+    char *text = nullptr;
     bool is_written = !file.is_due || write_and_close(file, result, open_memstream(&text, bytes));
     ASSERT(is_written);
     return text;

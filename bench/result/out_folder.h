@@ -38,8 +38,8 @@ MUST_USE int out_folder_write(const char *folder, const struct result *result, s
 MUST_USE int out_folder_write_summary(
     const char *folder, const char *name, json_t *summary, bool ended_early, struct fault *fault);
 
-/* Return the text that the file of this name would have, which the caller frees; NULL if the result
- * has no such file. */
+/* Return the text that the file of this name would have, which the caller frees; nullptr if the
+ * result has no such file. */
 char *out_folder_text(const char *name, const struct result *result, size_t *bytes);
 
 #endif

@@ -21,7 +21,7 @@ void pauses_init(struct pauses *pauses, struct mem *mem)
 
 void pauses_begin(struct pauses *pauses, struct pauses_effect *effect, uint64_t now_ns)
 {
-    ASSERT(pauses->effect == NULL);
+    ASSERT(pauses->effect == nullptr);
     ASSERT(pauses_are_settled(pauses));
     pauses->effect = effect;
     pauses->began_ns = now_ns;
@@ -136,7 +136,7 @@ static void add_pause(struct pauses *pauses, struct pauses_pause pause)
         intervals_add_pause(pauses->effect->intervals, subtract(end_ns, new_ns), end_ns,
                             new_ns == whole_ns);
         sum->longest_ns = max_u64(whole_ns, sum->longest_ns);
-        if (pauses->effect->list != NULL) {
+        if (pauses->effect->list != nullptr) {
             pauses_list_add(pauses->effect->list, (struct pauses_span){end_ns - new_ns, end_ns});
         }
     }
@@ -312,7 +312,7 @@ static struct pauses_span stop_of_machine(const struct pauses *pauses,
 
 void pauses_sample(struct pauses *pauses, const struct pauses_sample *sample)
 {
-    ASSERT(pauses->effect != NULL);
+    ASSERT(pauses->effect != nullptr);
     if (sample->woke_ns <= pauses->sampled_ns) {
         return; /* It is from before pauses_begin(). */
     }
@@ -358,7 +358,7 @@ void pauses_end(struct pauses *pauses, uint64_t now_ns)
     pauses->gap_count = 0;
     uint64_t end_ns = max_u64(now_ns, pauses->sampled_ns);
     pauses->effect->sum.measured_ns += end_ns - pauses->began_ns;
-    pauses->effect = NULL;
+    pauses->effect = nullptr;
 }
 
 /* ---- The corrected histograms. ---- */

@@ -111,7 +111,7 @@ struct pauses_effect {
     struct histogram *response_measured;  /* Of the records that were in flight during a pause, */
     struct histogram *response_corrected; /* and without it, unless it explains all of them. */
     struct intervals *intervals;
-    struct pauses_list *list; /* NULL: none is kept. */
+    struct pauses_list *list; /* nullptr: none is kept. */
 };
 
 struct pauses_record {

@@ -45,7 +45,7 @@ void result_print_us(FILE *out, int columns, double ns)
 
 static void print_us(FILE *out, const struct histogram *h, double at)
 {
-    bool is_known = h != NULL && histogram_supports(h, at);
+    bool is_known = h != nullptr && histogram_supports(h, at);
     result_print_us(out, 8, is_known ? (double)histogram_percentile(h, at) : (double)NAN);
 }
 
@@ -55,7 +55,7 @@ static void print_row(FILE *out, const char *title, const struct histogram *h)
     for (uint32_t i = 0; i < RESULT_PERCENTILES; i++) {
         print_us(out, h, result_percentiles[i].at);
     }
-    if (h != NULL && h->count > 0) {
+    if (h != nullptr && h->count > 0) {
         result_print_us(out, 8, (double)h->max);
     }
     fputc('\n', out);
@@ -84,7 +84,7 @@ static void print_nodes(FILE *out, bool colors, const char *what, raft_set nodes
 
 void result_print_text(FILE *out, const char *before, const char *text, const char *after)
 {
-    if (text != NULL && text[0] != '\0') {
+    if (text != nullptr && text[0] != '\0') {
         fprintf(out, "%s%s%s", before, name_shown(text).text, after);
     }
 }
@@ -115,8 +115,8 @@ static void print_writers(const struct result_config *config, FILE *out)
 {
     if (config->writers > 1) {
         fprintf(out, "%u writers share the load, each with its own %s\n", config->writers,
-                config->target == NULL ? "UDP port and session" : "connection");
-    } else if (config->target == NULL && config->closed && config->outstanding > 1) {
+                config->target == nullptr ? "UDP port and session" : "connection");
+    } else if (config->target == nullptr && config->closed && config->outstanding > 1) {
         fputs("one writer with one session packs these records into requests; --writers gives "
               "separate clients\n",
               out);
@@ -126,7 +126,7 @@ static void print_writers(const struct result_config *config, FILE *out)
 static void print_load(const struct result *result, FILE *out)
 {
     const struct result_config *config = &result->config;
-    if (config->target != NULL) {
+    if (config->target != nullptr) {
         result_print_text(out, "", config->target, "");
         result_print_text(out, " ", config->target_version, "");
         fputs(": ", out);
@@ -157,7 +157,7 @@ static void print_load(const struct result *result, FILE *out)
 static void print_durability(const struct result *result, FILE *out, bool colors)
 {
     const struct result_config *config = &result->config;
-    if (config->target != NULL) {
+    if (config->target != nullptr) {
         result_print_text(out, "settings: ", config->target_settings, "\n");
     } else if (result_is_early(result)) {
         fprintf(out,
@@ -174,7 +174,7 @@ static void print_durability(const struct result *result, FILE *out, bool colors
         return;
     }
     const char *why = result->durability_text[0] != '\0' ? result->durability_text
-                      : config->target != NULL
+                      : config->target != nullptr
                           ? "a crash may lose acknowledged records"
                           : "durability memory, a crash loses acknowledged records";
     fputs(color(colors, RED), out);
@@ -330,11 +330,11 @@ static void print_latencies(const struct result *result, FILE *out)
 
 static void print_stages(const struct result *result, FILE *out)
 {
-    if (result->stages == NULL) {
+    if (result->stages == nullptr) {
         return;
     }
     struct histogram *by_records = malloc(sizeof *by_records);
-    ASSERT(by_records != NULL);
+    ASSERT(by_records != nullptr);
     print_head(out, result->config.closed ? "stages of a commit, us" : "stages, by records, us",
                "");
     for (uint32_t i = 0; i < STAGE_COUNT; i++) {
@@ -356,7 +356,7 @@ static void print_floor(const struct result *result, FILE *out)
         const struct histogram *latency;
     } rows[] = {
         {"commit without engine", floors->commit},
-        {"... outside pauses", result->floor_pauses.count > 0 ? floors->commit_outside : NULL},
+        {"... outside pauses", result->floor_pauses.count > 0 ? floors->commit_outside : nullptr},
         {"one durable write", floors->disk},
         {"client echo", floors->client_echo},
         {"peer echo", floors->peer_echo},
@@ -365,7 +365,7 @@ static void print_floor(const struct result *result, FILE *out)
     uint32_t printed = 0;
     size_t row_count = is_brief(result) ? 1 : sizeof(rows) / sizeof(rows[0]);
     for (size_t i = 0; i < row_count; i++) {
-        if (rows[i].latency == NULL) {
+        if (rows[i].latency == nullptr) {
             continue;
         }
         if (printed++ == 0) {
@@ -373,7 +373,7 @@ static void print_floor(const struct result *result, FILE *out)
         }
         print_row(out, rows[i].title, rows[i].latency);
     }
-    if (floors->commit == NULL || result_is_early(result)) {
+    if (floors->commit == nullptr || result_is_early(result)) {
         return;
     }
     if (result_beats_floor(result)) {
@@ -468,10 +468,10 @@ static void print_writes(const struct result *result, FILE *out)
 struct cost_line {
     const struct result *result;
     FILE *out;
-    const char *title; /* NULL once it is printed. */
+    const char *title; /* nullptr once it is printed. */
 };
 
-/* `format` is NULL for a cost without a unit. */
+/* `format` is nullptr for a cost without a unit. */
 static void
 print_cost(struct cost_line *line, const char *name, struct cost_count total, cost_format *format)
 {
@@ -480,13 +480,13 @@ print_cost(struct cost_line *line, const char *name, struct cost_count total, co
         return;
     }
     char text[UNITS_TEXT_BYTES];
-    if (format != NULL) {
+    if (format != nullptr) {
         (void)format((uint64_t)llround(value), text);
     } else {
         (void)snprintf(text, sizeof(text), value > 0 && value < 0.01 ? "%.5f" : "%.3g", value);
     }
-    fprintf(line->out, "%s%s %s", line->title != NULL ? line->title : ", ", name, text);
-    line->title = NULL;
+    fprintf(line->out, "%s%s %s", line->title != nullptr ? line->title : ", ", name, text);
+    line->title = nullptr;
 }
 
 static void print_costs(const struct result *result, FILE *out)
@@ -498,12 +498,12 @@ static void print_costs(const struct result *result, FILE *out)
     print_cost(&line, cost->leader_cpu_ns.known ? "all" : "all replicas", cost->servers_cpu_ns,
                units_format_duration);
     print_cost(&line, "client", cost->client_cpu_ns, units_format_duration);
-    fputs(line.title == NULL ? "\n" : "", out);
+    fputs(line.title == nullptr ? "\n" : "", out);
     line.title = "I/O per record: ";
     print_cost(&line, "disks", cost->disk_bytes, units_format_size);
     print_cost(&line, "wire", cost->wire_bytes, units_format_size);
-    print_cost(&line, "flushes", cost->flushes, NULL);
-    fputs(line.title == NULL ? "\n" : "", out);
+    print_cost(&line, "flushes", cost->flushes, nullptr);
+    fputs(line.title == nullptr ? "\n" : "", out);
 }
 
 static void print_readers(const struct result_readers *readers, FILE *out)
@@ -553,7 +553,7 @@ static void print_verify(const struct result *result, FILE *out)
         const char *why =
             result->config.durable ? "the log could not be read" : "memory mode keeps no files";
         fprintf(out, "not verified: %s\n",
-                result->config.target != NULL ? "the system did not count its records" : why);
+                result->config.target != nullptr ? "the system did not count its records" : why);
         return;
     }
     if (result->only_counted) {

@@ -227,7 +227,7 @@ static void judge_records(struct result *result)
                        result->verify_by, verify->lost, verify->duplicated, verify->out_of_order,
                        verify->damaged);
     }
-    if (verify->why != NULL) {
+    if (verify->why != nullptr) {
         result_invalid(result, "the %s: %s", result->verify_by, verify->why);
     }
 }
@@ -283,9 +283,9 @@ static void judge_nodes(struct result *result)
             ((double)node->counts[NODE_PAUSE_NS].value - (double)result->pauses.total_ns) / 1e9;
         bool stood_still = paused_s > ABSENCE_MIN_S && paused_s > result->load_s / 2 &&
                            paused_s * 1e9 > TIME_SLICE_NS * (double)node->counts[NODE_PAUSES].value;
-        if (node->absence != NULL || stood_still) {
+        if (node->absence != nullptr || stood_still) {
             result_invalid(result, "node %u did not take part in the whole load: it %s", node->id,
-                           node->absence != NULL ? node->absence : "stood still for most of it");
+                           node->absence != nullptr ? node->absence : "stood still for most of it");
         }
     }
     bool is_explained = result->in_process || result->config.slowed != 0 ||
@@ -397,7 +397,7 @@ static bool divide(const struct result *result, double at, bool outside, double 
 {
     const struct histogram *response = outside ? result->outside : result->response;
     const struct histogram *floor = outside ? result->floors.commit_outside : result->floors.commit;
-    if (floor == NULL || result_is_early(result) || !histogram_supports(floor, at) ||
+    if (floor == nullptr || result_is_early(result) || !histogram_supports(floor, at) ||
         !histogram_supports(response, at) || histogram_percentile(floor, at) == 0) {
         return false;
     }

@@ -40,22 +40,22 @@ struct result_machine {
     uint64_t memlock_bytes;    /* RLIMIT_MEMLOCK; UINT64_MAX: unlimited. */
 };
 
-/* A text that does not apply to another system (`net`, `idle`, `client`) may be NULL. Texts from
+/* A text that does not apply to another system (`net`, `idle`, `client`) may be nullptr. Texts from
  * users and other programs may hold any bytes. */
 struct result_config {
     const char *command;
-    char *const *command_line;   /* Its words, then NULL; NULL: unknown. */
-    const char *name;            /* Of --name; NULL: none. */
-    const char *target;          /* "etcd", "redis", ...; NULL: thole. */
-    const char *target_version;  /* "": unknown; NULL: that of this program. */
-    const char *target_settings; /* What an acknowledgement means there; NULL: not stated. */
+    char *const *command_line;   /* Its words, then nullptr; nullptr: unknown. */
+    const char *name;            /* Of --name; nullptr: none. */
+    const char *target;          /* "etcd", "redis", ...; nullptr: thole. */
+    const char *target_version;  /* "": unknown; nullptr: that of this program. */
+    const char *target_settings; /* What an acknowledgement means there; nullptr: not stated. */
     uint32_t nodes;
     uint32_t size_bytes;
     bool durable;
     const char *net;
     uint32_t frame_bytes;   /* The largest frame of the client; 0: another system. */
     uint32_t mtu;           /* Between client and servers; 0: there is none, or it is unknown. */
-    const char *frames;     /* port_keys_mode() of the client; NULL: another system. */
+    const char *frames;     /* port_keys_mode() of the client; nullptr: another system. */
     const char *idle;       /* The mode, and what it chose: "auto (yield)". */
     const char *idle_words; /* The same for people, with what else `auto` may do. */
     bool closed;
@@ -83,7 +83,7 @@ struct result_config {
     uint8_t leader; /* Of a running cluster, at the end; 0: the cluster was in this process. */
 };
 
-/* NULL: not measured. Each part may be missing on its own. */
+/* nullptr: not measured. Each part may be missing on its own. */
 struct result_floors {
     const struct histogram *disk;
     const struct histogram *client_echo;
@@ -123,7 +123,7 @@ struct result_readers {
 /* The cluster of thole that a run measured. */
 struct result_cluster {
     uint64_t id;         /* 0: the run measured another system. */
-    const char *path;    /* Of the user's configuration file; NULL: the run started the nodes. */
+    const char *path;    /* Of the user's configuration file; nullptr: the run started the nodes. */
     uint32_t node_count; /* Of the addresses. */
     struct nic_address addresses[VOTERS_MAX];
 };
@@ -153,16 +153,17 @@ struct result {
     bool generator_was_busy; /* Its thread hardly ever waited. */
     uint64_t elections;      /* Terms that began during the load. */
     double began_s;          /* In seconds since 1970. */
-    const struct intervals *intervals; /* NULL: none were kept. */
+    const struct intervals *intervals; /* nullptr: none were kept. */
     const struct histogram *response;
     const struct histogram *outside; /* Responses without what pauses explain. */
     const struct histogram *service;
-    const struct histogram *until_durable; /* From the due time; NULL without --ack early. */
+    const struct histogram *until_durable; /* From the due time; nullptr without --ack early. */
     const struct histogram *delay;         /* Without pauses. */
     /* The replicas ran in this process. Otherwise their buffers are unknown. */
     bool in_process;
-    const struct histogram *stages; /* STAGE_COUNT of them, for all replicas together; or NULL. */
-    const struct histogram *disk_writes; /* quorum_writes() of other processes; or NULL. */
+    const struct histogram
+        *stages; /* STAGE_COUNT of them, for all replicas together; or nullptr. */
+    const struct histogram *disk_writes; /* quorum_writes() of other processes; or nullptr. */
     struct stages_tail tail;             /* Found with the verdict on the latencies. */
     struct result_floors floors;
     char floors_why[RESULT_TEXT_BYTES]; /* Why the run has no floor; empty: it has one. */
@@ -172,7 +173,7 @@ struct result {
     bool verified_beside_load; /* The log was too small to be read after the load. */
     bool only_counted; /* `verify` is from result_verify_count(): order and bytes are unknown. */
     /* How the run showed that acknowledged records are durable, or failed to. The caller owns the
-     * object; NULL: no proof was tried. The report prints the text after "durable: ", or without
+     * object; nullptr: no proof was tried. The report prints the text after "durable: ", or without
      * config.durable after "NOT DURABLE: ". */
     json_t *durability_proof;
     char durability_text[RESULT_TEXT_BYTES];
@@ -256,7 +257,7 @@ static inline double result_achieved_per_s(const struct result *result)
 
 static inline bool result_is_early(const struct result *result)
 {
-    return result->until_durable != NULL;
+    return result->until_durable != nullptr;
 }
 
 /* Return the share of the acknowledgements that came before the commit, 0 to 1. */

@@ -22,7 +22,7 @@ static json_t *or_null(bool known, json_t *value)
 json_t *result_printable(const char *text)
 {
     json_t *string = json_string(name_shown(text).text);
-    ASSERT(string != NULL);
+    ASSERT(string != nullptr);
     return string;
 }
 
@@ -30,17 +30,17 @@ json_t *result_printable(const char *text)
 static json_t *string(const char *value)
 {
     json_t *valid = json_string(value);
-    return valid != NULL ? valid : result_printable(value);
+    return valid != nullptr ? valid : result_printable(value);
 }
 
 static json_t *text(const char *value)
 {
-    return value != NULL && value[0] != '\0' ? string(value) : json_null();
+    return value != nullptr && value[0] != '\0' ? string(value) : json_null();
 }
 
 static json_t *percentile(const struct histogram *histogram, double at)
 {
-    if (histogram == NULL || !histogram_supports(histogram, at)) {
+    if (histogram == nullptr || !histogram_supports(histogram, at)) {
         return json_null();
     }
     return output_number(histogram_percentile(histogram, at));
@@ -90,9 +90,9 @@ static json_t *early_json(const struct result *result)
 static json_t *config_json(const struct result *result)
 {
     const struct result_config *config = &result->config;
-    bool is_thole = config->target == NULL;
+    bool is_thole = config->target == nullptr;
     char arrivals[RESULT_TEXT_BYTES];
-    bool is_this_program = is_thole && config->target_version == NULL;
+    bool is_this_program = is_thole && config->target_version == nullptr;
     int interrupt_cpu = result->machine.device.interrupt_cpu;
     json_t *object = output_object((struct output_member[]){
         {"command", json_string(config->command)},
@@ -156,7 +156,7 @@ json_t *result_env_json(const struct result_machine *machine)
 
 static json_t *stages_json(const struct result *result)
 {
-    if (result->stages == NULL) {
+    if (result->stages == nullptr) {
         return json_null();
     }
     json_t *object = json_object();
@@ -169,11 +169,11 @@ static json_t *stages_json(const struct result *result)
 
 static json_t *stages_by_records_json(const struct result *result)
 {
-    if (result->stages == NULL || result->config.closed) {
+    if (result->stages == nullptr || result->config.closed) {
         return json_null();
     }
     struct histogram *by_records = malloc(sizeof *by_records);
-    ASSERT(by_records != NULL);
+    ASSERT(by_records != nullptr);
     json_t *object = json_object();
     for (uint32_t i = 0; i < STAGE_COUNT; i++) {
         stages_by_records(result, i, by_records);
@@ -194,8 +194,8 @@ static json_t *tail_json(const struct stages_tail *tail)
         return json_null();
     }
     return json_pack("{s:s?, s:s?, s:o, s:s}", "stage",
-                     tail->stage < STAGE_COUNT ? replica_stage_names[tail->stage] : NULL, "stall",
-                     stalls[tail->stall], "longest_write_ns",
+                     tail->stage < STAGE_COUNT ? replica_stage_names[tail->stage] : nullptr,
+                     "stall", stalls[tail->stall], "longest_write_ns",
                      output_number_if(tail->stall != STAGES_NO_STALL, tail->longest_write_ns),
                      "text", stages_tail_text(tail, words));
 }
@@ -213,7 +213,7 @@ static json_t *floors_json(const struct result *result)
         "commit_p99", percentile(floors->commit, 99), "commit_outside_pauses_p50",
         percentile(floors->commit_outside, 50), "commit_outside_pauses_p99",
         percentile(floors->commit_outside, 99), "commit_count",
-        output_number(floors->commit != NULL ? floors->commit->count : 0), "write_pages",
+        output_number(floors->commit != nullptr ? floors->commit->count : 0), "write_pages",
         (int)floors->write_pages);
 }
 
@@ -250,7 +250,7 @@ static json_t *counts_json(const struct load_counts *counts)
     for (uint32_t i = 1; i < WIRE_STATUS_COUNT; i++) {
         char key[RESULT_TEXT_BYTES]; /* The name of the status with underscores. */
         snprintf(key, sizeof(key), "%s", wire_status_name((enum wire_status)i));
-        for (char *space = strchr(key, ' '); space != NULL; space = strchr(space, ' ')) {
+        for (char *space = strchr(key, ' '); space != nullptr; space = strchr(space, ' ')) {
             *space = '_';
         }
         json_object_set_new(refused, key, output_number(counts->refused[i]));
@@ -391,7 +391,7 @@ static json_t *node_json(const struct result_node *node)
 static json_t *command_line_json(char *const *words)
 {
     json_t *array = json_array();
-    for (uint32_t i = 0; words != NULL && words[i] != NULL; i++) {
+    for (uint32_t i = 0; words != nullptr && words[i] != nullptr; i++) {
         json_array_append_new(array, string(words[i]));
     }
     return array;
@@ -433,7 +433,7 @@ static json_t *one_json(const struct result *result)
         result_latency_json(result->response), "response_outside_pauses",
         result_latency_json(result->outside), "service", result_latency_json(result->service),
         "delay", result_latency_json(result->delay));
-    ASSERT(object != NULL);
+    ASSERT(object != nullptr);
     char date[RESULT_DATE_BYTES];
     json_object_set_new(object, "date", json_string(result_date_text(result, date)));
     json_object_set_new(object, "cluster", cluster_json(&result->cluster));
@@ -449,12 +449,12 @@ static json_t *one_json(const struct result *result)
                         json_boolean(result_is_generator_limited(result)));
     json_object_set_new(object, "ended_early", json_boolean(result->ended_early));
     json_object_set_new(object, "elections",
-                        output_number_if(result->config.target == NULL, result->elections));
+                        output_number_if(result->config.target == nullptr, result->elections));
     json_object_set_new(
         object, "floor_valid",
-        or_null(result->floors.commit != NULL, json_boolean(!result_beats_floor(result))));
+        or_null(result->floors.commit != nullptr, json_boolean(!result_beats_floor(result))));
     json_object_set_new(object, "floor_frames",
-                        or_null(result->floors.commit != NULL, json_string("plain")));
+                        or_null(result->floors.commit != nullptr, json_string("plain")));
     json_object_set_new(object, "latency_trusted", json_boolean(result->latency_why[0] == '\0'));
     json_object_set_new(object, "latency_why", text(result->latency_why));
     json_object_set_new(object, "warmup_too_short", json_boolean(result->warmup_too_short));
@@ -479,7 +479,7 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "name", text(result->config.name));
     json_object_set_new(object, "command_line", command_line_json(result->config.command_line));
     json_object_set(object, "durability_proof",
-                    result->durability_proof != NULL ? result->durability_proof : json_null());
+                    result->durability_proof != nullptr ? result->durability_proof : json_null());
     json_object_set_new(object, "cost_per_record", cost_json(result));
     json_object_set_new(object, "readers", readers_json(&result->readers));
     return object;

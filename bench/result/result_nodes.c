@@ -61,7 +61,7 @@ json_t *result_node_settings_json(const struct result_node_settings *settings)
         CONFIG_KEY_SCRUB,         CONFIG_KEY_SCRUB_EVERY};
     char text[CONFIG_VALUE_BYTES];
     struct config *config = calloc(1, sizeof *config);
-    ASSERT(config != NULL);
+    ASSERT(config != nullptr);
     config->settings = settings->numbers;
     config->segment_bytes = settings->segment_bytes;
     config->has_lifeline = settings->has_lifeline;
@@ -72,7 +72,7 @@ json_t *result_node_settings_json(const struct result_node_settings *settings)
     }
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         json_object_set_new(object, config_key_name(keys[i]),
-                            json_string(config_key_value(config, NULL, keys[i], text)));
+                            json_string(config_key_value(config, nullptr, keys[i], text)));
     }
     free(config);
     return object;

@@ -56,13 +56,13 @@ struct result_node {
     uint8_t id;
     struct nic_address address;
     bool has_answered;
-    const char *absence; /* Why it missed a part of the load; NULL: it did not. */
+    const char *absence; /* Why it missed a part of the load; nullptr: it did not. */
     uint64_t host_id;    /* Of its machine; 0: unknown. */
     char facts[NODE_FACT_COUNT][STATS_TEXT_MAX + 1]; /* Printable ASCII; "": unknown. */
     uint32_t cpu_count;                              /* 0: unknown, as for the next. */
     uint32_t mtu;
     struct result_node_settings settings; /* If it has answered. */
-    const char *floor_port; /* The kind of port of the floor beside it; NULL: there is none. */
+    const char *floor_port; /* The kind of port of the floor beside it; nullptr: there is none. */
     struct cost_count counts[NODE_COUNT_COUNT];
     int64_t clock_offset_ns; /* Its wall clock minus the client's, ... */
     uint64_t clock_error_ns; /* ... give or take this; 0: unknown. */

@@ -45,7 +45,7 @@ static uint64_t count_above(const struct histogram *h, uint64_t time_ns)
     return count;
 }
 
-/* Return the sum of what the times of `h` last beyond `from_ns`. Unless `waits` is NULL, it gets
+/* Return the sum of what the times of `h` last beyond `from_ns`. Unless `waits` is nullptr, it gets
  * `per_ns` arrivals for each of these nanoseconds, each with the wait that remains for it. */
 static double
 time_above_ns(const struct histogram *h, uint64_t from_ns, double per_ns, struct histogram *waits)
@@ -59,7 +59,7 @@ time_above_ns(const struct histogram *h, uint64_t from_ns, double per_ns, struct
         uint64_t step_ns = min_u64(wait_ns / STEP_PARTS + 1, max_ns - wait_ns);
         sum_ns += (double)above * (double)step_ns;
         uint64_t due = (uint64_t)llround(sum_ns * per_ns);
-        if (waits != NULL && due > added) {
+        if (waits != nullptr && due > added) {
             histogram_record_many(waits, wait_ns, due - added);
             added = due;
         }
@@ -83,8 +83,8 @@ static void add_waits(const struct histogram *entries,
     double per_ns = (double)entries->count / (load_s * 1e9);
     double share = (double)count_above(seen, half_ns) / (double)seen->count;
     double missing = share * (double)entries->count - (double)count_above(entries, half_ns);
-    double gained = per_ns * (time_above_ns(entries, half_ns, 0, NULL) -
-                              share * time_above_ns(entries, holds_ns, 0, NULL));
+    double gained = per_ns * (time_above_ns(entries, half_ns, 0, nullptr) -
+                              share * time_above_ns(entries, holds_ns, 0, nullptr));
     if (missing > 0) {
         (void)time_above_ns(entries, holds_ns,
                             gained > missing ? per_ns * missing / gained : per_ns, by_records);
@@ -135,7 +135,7 @@ static void find_stage(const struct result *result, struct stages_tail *tail)
     static const enum replica_stage order[] = {STAGE_QUORUM, STAGE_SUBMIT, STAGE_REPLY,
                                                STAGE_RECEIVE};
     struct histogram *by_records = malloc(sizeof *by_records);
-    ASSERT(by_records != NULL);
+    ASSERT(by_records != nullptr);
     double response_ns = excess_ns(result->response, result->response);
     tail->stage = STAGE_COUNT;
     for (size_t i = 0; i < sizeof order / sizeof order[0] && tail->stage == STAGE_COUNT; i++) {
@@ -180,16 +180,16 @@ static void select_writes(const struct result *result,
 static void find_stall(const struct result *result, struct stages_tail *tail)
 {
     const struct histogram *writes =
-        result->disk_writes != NULL ? result->disk_writes : &result->stages[STAGE_LOCAL_DURABLE];
+        result->disk_writes != nullptr ? result->disk_writes : &result->stages[STAGE_LOCAL_DURABLE];
     uint64_t usual_ns = histogram_percentile(writes, 50);
     if (writes->count == 0 || tail->stage_ns < max_u64(STALL_RATIO * usual_ns, STALL_MIN_NS)) {
         return;
     }
     struct histogram *slow = malloc(sizeof *slow);
-    ASSERT(slow != NULL);
+    ASSERT(slow != nullptr);
     select_writes(result, writes, tail->stage, slow);
     uint64_t half_ns = tail->stage_ns / 2;
-    double of_time = time_above_ns(slow, half_ns, 0, NULL) / (result->load_s * 1e9);
+    double of_time = time_above_ns(slow, half_ns, 0, nullptr) / (result->load_s * 1e9);
     double of_entries =
         (double)count_above(slow, half_ns) / (double)result->stages[tail->stage].count;
     bool has_paused = has_node_paused(result, slow->max / 2);
@@ -207,7 +207,7 @@ struct stages_tail stages_find_tail(const struct result *result)
     double p99_ns = (double)histogram_percentile(result->response, 99);
     struct stages_tail tail = {
         .is_found =
-            result->stages != NULL && result->stages[STAGE_QUORUM].count > 0 &&
+            result->stages != nullptr && result->stages[STAGE_QUORUM].count > 0 &&
             histogram_supports(result->response, 99) &&
             p99_ns >= TAIL_RATIO * (double)histogram_percentile(result->response, USUAL_AT) &&
             2 * (double)histogram_percentile(result->outside, 99) > p99_ns,

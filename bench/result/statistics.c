@@ -74,7 +74,7 @@ static void rank(const struct sample *a, const struct sample *b, uint32_t *ranks
 static double exact_p(const uint32_t *ranks, uint32_t count, uint32_t chosen_count, double distance)
 {
     double (*ways)[RANK_SUM_MAX + 1] = calloc(chosen_count + 1, sizeof(*ways));
-    ASSERT(ways != NULL);
+    ASSERT(ways != nullptr);
     uint32_t sum_max = count * (count + 1);
     ways[0][0] = 1;
     for (uint32_t i = 0; i < count; i++) {

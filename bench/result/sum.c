@@ -25,9 +25,9 @@ struct field {
     bool is_optional; /* The files of older versions lack it. */
 };
 
-#define RESULT(m)   #m, offsetof(struct result, m), sizeof(((struct result *)NULL)->m)
+#define RESULT(m)   #m, offsetof(struct result, m), sizeof(((struct result *)nullptr)->m)
 #define POINTER(m)  #m, offsetof(struct result, m), sizeof(void *)
-#define INTERVAL(m) #m, offsetof(struct interval, m), sizeof(((struct interval *)NULL)->m)
+#define INTERVAL(m) #m, offsetof(struct interval, m), sizeof(((struct interval *)nullptr)->m)
 
 /* The names are the keys of saved files. Clients on one machine see the same pauses, so pauses are
  * not added. */
@@ -151,7 +151,7 @@ static void histograms_set(const struct field *field, void *object, struct histo
 static void *allocate(size_t count, size_t bytes)
 {
     void *memory = calloc(count, bytes);
-    ASSERT(memory != NULL);
+    ASSERT(memory != nullptr);
     return memory;
 }
 
@@ -165,14 +165,14 @@ static uint64_t combined(enum rule rule, uint64_t a, uint64_t b)
 static void add_histograms(const struct field *field, void *sum, const void *part, bool is_first)
 {
     const struct histogram *from = histograms_get(field, part);
-    struct histogram *to = is_first ? NULL : histograms_get(field, sum);
-    if (from == NULL) {
+    struct histogram *to = is_first ? nullptr : histograms_get(field, sum);
+    if (from == nullptr) {
         free(to);
-        to = NULL;
+        to = nullptr;
     } else if (is_first) {
         to = allocate(field->count, sizeof(*to));
     }
-    for (uint32_t i = 0; i < field->count && to != NULL; i++) {
+    for (uint32_t i = 0; i < field->count && to != nullptr; i++) {
         histogram_add(&to[i], &from[i]);
     }
     histograms_set(field, sum, to);
@@ -222,17 +222,17 @@ static void open_intervals(struct result_sum *sum, uint64_t length_ns)
 static void add_intervals(struct result_sum *sum, const struct intervals *from)
 {
     struct intervals *to = &sum->intervals;
-    if (sum->part_count == 0 && from != NULL) {
+    if (sum->part_count == 0 && from != nullptr) {
         open_intervals(sum, from->length_ns);
     }
-    if (sum->result.intervals == NULL || from == NULL || from->length_ns != to->length_ns) {
-        sum->result.intervals = NULL;
+    if (sum->result.intervals == nullptr || from == nullptr || from->length_ns != to->length_ns) {
+        sum->result.intervals = nullptr;
         return;
     }
     to->count = (uint32_t)combined(RULE_MOST, to->count, from->count);
     to->end_ns = combined(RULE_MOST, to->end_ns, from->end_ns - from->begin_ns);
     for (uint32_t i = 0; i < from->count; i++) {
-        for (const struct field *field = interval_fields; field->key != NULL; field++) {
+        for (const struct field *field = interval_fields; field->key != nullptr; field++) {
             add_field(field, &to->slots[i], &from->slots[i], false);
         }
         for (uint32_t j = 0; j < HISTOGRAM_COUNTERS; j++) {
@@ -254,7 +254,7 @@ void result_sum_add(struct result_sum *sum,
         double share = (double)part->writes / (double)(result->writes + part->writes);
         result->writes_in_flight += share * (part->writes_in_flight - result->writes_in_flight);
     }
-    for (const struct field *field = result_fields; field->key != NULL; field++) {
+    for (const struct field *field = result_fields; field->key != nullptr; field++) {
         add_field(field, result, part, sum->part_count == 0);
     }
     add_intervals(sum, part->intervals);
@@ -281,7 +281,7 @@ void result_sum_add(struct result_sum *sum,
 void result_sum_finish(struct result_sum *sum)
 {
     ASSERT(sum->part_count > 0);
-    for (const struct field *field = result_fields; field->key != NULL; field++) {
+    for (const struct field *field = result_fields; field->key != nullptr; field++) {
         if (field->rule == RULE_COST) {
             cost_at(field, &sum->result)->shared = false;
         }
@@ -291,7 +291,7 @@ void result_sum_finish(struct result_sum *sum)
 
 void result_sum_fini(struct result_sum *sum)
 {
-    for (const struct field *field = result_fields; field->key != NULL; field++) {
+    for (const struct field *field = result_fields; field->key != nullptr; field++) {
         if (field->rule == RULE_HISTOGRAM) {
             free(histograms_get(field, &sum->result));
         }
@@ -323,8 +323,8 @@ static json_t *save_field(const struct field *field, const void *object)
                           : json_null();
     }
     bool is_histogram = field->rule == RULE_HISTOGRAM;
-    const struct histogram *histograms = is_histogram ? histograms_get(field, object) : NULL;
-    if (is_histogram && histograms == NULL) {
+    const struct histogram *histograms = is_histogram ? histograms_get(field, object) : nullptr;
+    if (is_histogram && histograms == nullptr) {
         return json_null();
     }
     json_t *values = json_array();
@@ -338,7 +338,7 @@ static json_t *save_field(const struct field *field, const void *object)
 static json_t *save_fields(const struct field *fields, const void *object)
 {
     json_t *saved = json_object();
-    for (const struct field *field = fields; field->key != NULL; field++) {
+    for (const struct field *field = fields; field->key != nullptr; field++) {
         json_object_set_new(saved, field->key, save_field(field, object));
     }
     return saved;
@@ -347,7 +347,7 @@ static json_t *save_fields(const struct field *fields, const void *object)
 json_t *result_sum_save(const struct result *result)
 {
     const struct intervals *intervals = result->intervals;
-    ASSERT(intervals != NULL);
+    ASSERT(intervals != nullptr);
     struct histogram *response = allocate(1, sizeof(*response));
     json_t *slots = json_array();
     for (uint32_t i = 0; i < intervals->count; i++) {
@@ -400,7 +400,7 @@ static bool load_field(const struct field *field, const json_t *saved, void *obj
         cost->shared = json_is_true(json_array_get(saved, 1));
         return !cost->known || load_number(json_array_get(saved, 0), INT64_MAX, &cost->value);
     }
-    struct histogram *histograms = NULL;
+    struct histogram *histograms = nullptr;
     if (field->rule == RULE_HISTOGRAM && json_is_null(saved)) {
         return true;
     }
@@ -412,9 +412,9 @@ static bool load_field(const struct field *field, const json_t *saved, void *obj
     bool is_good = json_array_size(saved) == field->count;
     for (uint32_t i = 0; i < field->count && is_good; i++) {
         uint64_t value = 0;
-        is_good = histograms != NULL ? load_histogram(json_array_get(saved, i), &histograms[i])
-                                     : load_number(json_array_get(saved, i), max, &value);
-        if (is_good && histograms == NULL) {
+        is_good = histograms != nullptr ? load_histogram(json_array_get(saved, i), &histograms[i])
+                                        : load_number(json_array_get(saved, i), max, &value);
+        if (is_good && histograms == nullptr) {
             number_set(field, object, i, value);
         }
     }
@@ -423,13 +423,13 @@ static bool load_field(const struct field *field, const json_t *saved, void *obj
 
 static const char *load_fields(const struct field *fields, const json_t *saved, void *object)
 {
-    for (const struct field *field = fields; field->key != NULL; field++) {
+    for (const struct field *field = fields; field->key != nullptr; field++) {
         const json_t *value = json_object_get(saved, field->key);
-        if ((value != NULL || !field->is_optional) && !load_field(field, value, object)) {
+        if ((value != nullptr || !field->is_optional) && !load_field(field, value, object)) {
             return field->key;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool load_intervals(struct result_sum *sum, const json_t *saved)
@@ -445,7 +445,7 @@ static bool load_intervals(struct result_sum *sum, const json_t *saved)
     for (uint32_t i = 0; i < json_array_size(slots) && is_good; i++) {
         const json_t *slot = json_array_get(slots, i);
         struct interval *interval = &intervals->slots[intervals->count++];
-        is_good = load_fields(interval_fields, slot, interval) == NULL &&
+        is_good = load_fields(interval_fields, slot, interval) == nullptr &&
                   load_histogram(json_object_get(slot, "response"), response) &&
                   response->count == interval->counts.acked + interval->counts.unanswered;
         for (uint32_t j = 0; j < HISTOGRAM_COUNTERS && is_good; j++) {
@@ -460,13 +460,13 @@ const char *result_sum_load(struct result_sum *sum, const json_t *saved)
 {
     struct result *result = &sum->result;
     const char *wrong = load_fields(result_fields, saved, result);
-    if (wrong != NULL) {
+    if (wrong != nullptr) {
         return wrong;
     }
-    if (result->response == NULL || result->outside == NULL || result->service == NULL ||
-        result->delay == NULL) {
+    if (result->response == nullptr || result->outside == nullptr || result->service == nullptr ||
+        result->delay == nullptr) {
         return "response";
     }
     result->load_s = json_number_value(json_object_get(saved, "load_s"));
-    return load_intervals(sum, saved) ? NULL : "intervals";
+    return load_intervals(sum, saved) ? nullptr : "intervals";
 }

@@ -32,7 +32,7 @@ void result_sum_fini(struct result_sum *sum);
 /* Return the figures that a sum needs of this result. The caller owns the object. */
 json_t *result_sum_save(const struct result *result);
 
-/* Read such an object into an empty sum. Returns NULL, or the key that is missing or wrong. */
+/* Read such an object into an empty sum. Returns nullptr, or the key that is missing or wrong. */
 MUST_USE const char *result_sum_load(struct result_sum *sum, const json_t *saved);
 
 #endif

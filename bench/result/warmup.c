@@ -56,7 +56,7 @@ static struct warmup_fall apply(const struct intervals *intervals, struct rule r
 
 struct warmup_fall warmup_find_fall(const struct intervals *intervals)
 {
-    if (intervals == NULL || intervals->count * intervals->length_ns < LOAD_MIN_NS) {
+    if (intervals == nullptr || intervals->count * intervals->length_ns < LOAD_MIN_NS) {
         return (struct warmup_fall){0};
     }
     const struct warmup_fall median = apply(intervals, (struct rule){50, 1.75, false});

@@ -15,7 +15,7 @@ struct warmup_fall {
     uint64_t last_ns;
 };
 
-/* `intervals` are finished, or NULL. One thread at a time. */
+/* `intervals` are finished, or nullptr. One thread at a time. */
 struct warmup_fall warmup_find_fall(const struct intervals *intervals);
 
 #endif

@@ -50,15 +50,15 @@ static int run_load(struct run *run, uint64_t length_ns, bool measured, struct f
 {
     const struct system *system = run->groups->system;
     struct load_plan plan = {&run->load, run->sender, length_ns, measured ? SENDER_PATIENCE_NS : 0};
-    struct ticker *ticker = measured && run->ticker.started ? &run->ticker : NULL;
-    if (ticker != NULL) {
+    struct ticker *ticker = measured && run->ticker.started ? &run->ticker : nullptr;
+    if (ticker != nullptr) {
         ticker_follow(ticker, &run->load);
     }
     system->before_load(run, measured);
-    if (run->verifier != NULL) {
+    if (run->verifier != nullptr) {
         verifier_watch(run->verifier, length_ns);
     }
-    if (measured && run->readers != NULL) {
+    if (measured && run->readers != nullptr) {
         readers_measure(run->readers, &run->load);
     }
     if (measured) {
@@ -67,21 +67,21 @@ static int run_load(struct run *run, uint64_t length_ns, bool measured, struct f
     }
     uint64_t unanswered = run->load.counts.unanswered;
     int code = driver_run(&run->driver, &plan, ticker, fault);
-    if (run->readers != NULL) { /* With the records that were in flight at an interruption. */
+    if (run->readers != nullptr) { /* With the records that were in flight at an interruption. */
         readers_unanswered(run->readers, run->load.counts.unanswered - unanswered);
     }
     if (measured) {
         cost_meter_stop(&run->meter);
         ticker_stop(&run->ticker);
     }
-    if (code == 0 && run->readers != NULL) {
+    if (code == 0 && run->readers != nullptr) {
         code = readers_settle(run->readers, fault);
     }
     int later = system->after_load(run, measured, code == 0 ? fault : &(struct fault){0});
-    if (run->verifier != NULL) {
+    if (run->verifier != nullptr) {
         verifier_read_all(run->verifier);
     }
-    if (system->rest != NULL) {
+    if (system->rest != nullptr) {
         system->rest(run, measured);
     }
     return code != 0 ? code : later;

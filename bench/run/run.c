@@ -26,8 +26,8 @@ static void derive_options(struct groups *groups, uint32_t group, struct options
 
 static void *allocate_zeros(size_t bytes)
 {
-    void *memory = NULL;
-    return posix_memalign(&memory, PAGE_BYTES, bytes) == 0 ? memset(memory, 0, bytes) : NULL;
+    void *memory = nullptr;
+    return posix_memalign(&memory, PAGE_BYTES, bytes) == 0 ? memset(memory, 0, bytes) : nullptr;
 }
 
 int groups_open(struct groups *groups, uint32_t count, struct fault *fault)
@@ -37,8 +37,8 @@ int groups_open(struct groups *groups, uint32_t count, struct fault *fault)
         return fault_errno(fault);
     }
     groups->list = allocate_zeros(count * sizeof(groups->list[0]));
-    groups->count = groups->list != NULL ? count : 0;
-    bool has_memory = groups->list != NULL;
+    groups->count = groups->list != nullptr ? count : 0;
+    bool has_memory = groups->list != nullptr;
     for (uint32_t i = 0; i < groups->count && has_memory; i++) {
         struct run *run = &groups->list[i];
         derive_options(groups, i, &run->options);
@@ -49,9 +49,9 @@ int groups_open(struct groups *groups, uint32_t count, struct fault *fault)
                                                 .cpu = options_client_cpu(&run->options.cpus),
                                                 .common_cpu = -1,
                                                 .interrupted = run->interrupted};
-        cost_meter_init(&run->meter, NULL, 0, NULL);
+        cost_meter_init(&run->meter, nullptr, 0, nullptr);
         run->state = allocate_zeros(groups->system->state_bytes);
-        has_memory = run->state != NULL;
+        has_memory = run->state != nullptr;
     }
     return has_memory ? 0 : fault_set(fault, FAULT_ENVIRONMENT, "no memory for %u groups", count);
 }
@@ -75,7 +75,7 @@ static int measure(struct groups *groups, struct fault *fault)
     bool has_result = team_run(&groups->team, work, groups->count, fault) == 0;
     for (uint32_t i = 0; i < groups->count; i++) {
         has_result = has_result || groups->list[i].load.next_sequence > 0;
-        if (groups->list[i].result.response == NULL) {
+        if (groups->list[i].result.response == nullptr) {
             return fault_errno(fault);
         }
     }
@@ -100,10 +100,10 @@ static void close_group(struct run *run)
 static void judge_group(struct run *run)
 {
     struct result *result = &run->result;
-    if (run->verifier != NULL) {
+    if (run->verifier != nullptr) {
         verifier_finish(run->verifier, result);
     }
-    if (run->readers != NULL) {
+    if (run->readers != nullptr) {
         readers_finish(run->readers, result);
     }
     run->groups->system->describe(run);
@@ -148,7 +148,7 @@ static int deliver(const struct options *options, struct result *result)
 {
     struct fault fault = {0};
     share_with_generators(options, &result->cost);
-    bool is_saved = options->out == NULL || out_folder_write(options->out, result, &fault) == 0;
+    bool is_saved = options->out == nullptr || out_folder_write(options->out, result, &fault) == 0;
     int code = options->json ? result_print_json(result, stdout)
                              : result_print_report(result, stdout, command_has_colors(stdout));
     (void)fflush(stdout);
@@ -190,20 +190,20 @@ int run_execute(const struct system *system, const struct options *options, cons
     struct groups groups = {system, options, command,
                             .team = {.start_date_ns = options->generator.start_date_ns,
                                      .interrupted = options_catch_interrupts()}};
-    if (options->out != NULL && out_folder_begin(options->out, &fault) != 0) {
+    if (options->out != nullptr && out_folder_begin(options->out, &fault) != 0) {
         return command_fail(&fault);
     }
     (void)signal(SIGPIPE, SIG_IGN); /* A closed pipe must not prevent the clean-up. */
     bool has_result = system->start(&groups, &fault) == 0 && measure(&groups, &fault) == 0;
     int code = has_result ? conclude(&groups) : command_fail(&fault);
-    if (!has_result && options->out != NULL) {
+    if (!has_result && options->out != nullptr) {
         out_folder_abandon(options->out);
     }
-    for (uint32_t i = 0; i < groups.count && groups.list[i].state != NULL; i++) {
+    for (uint32_t i = 0; i < groups.count && groups.list[i].state != nullptr; i++) {
         close_group(&groups.list[i]);
     }
     free(groups.list);
-    if (system->stop != NULL) {
+    if (system->stop != nullptr) {
         system->stop();
     }
     return code;

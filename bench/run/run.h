@@ -29,8 +29,8 @@ struct run {
     uint64_t more_bytes;            /* That the system allocates from `mem`. */
     uint64_t payload_seed;          /* It begins as the seed of the flags. */
     struct floor_run floor;
-    struct verifier *verifier; /* NULL: the records cannot be read. */
-    struct readers *readers;   /* NULL: there are none. */
+    struct verifier *verifier; /* nullptr: the records cannot be read. */
+    struct readers *readers;   /* nullptr: there are none. */
     struct cost_meter meter;
     struct sender sender;
 

@@ -89,12 +89,12 @@ static void *member_main(void *argument)
         code = member->work.measure(member->work.context, member->group, &fault);
     }
     leave(member, code != 0 ? &fault : &(struct fault){0});
-    return NULL;
+    return nullptr;
 }
 
 static bool member_start(struct member *member)
 {
-    int error = pthread_create(&member->thread, NULL, member_main, member);
+    int error = pthread_create(&member->thread, nullptr, member_main, member);
     if (error != 0) {
         struct fault fault;
         fault_set(&fault, FAULT_ENVIRONMENT, "cannot make its thread: %s; see `ulimit -u`",
@@ -113,8 +113,8 @@ int team_run(struct team *team, struct team_work work, uint32_t count, struct fa
     ASSERT(count >= 1 && count <= GROUPS_MAX);
     struct member members[GROUPS_MAX];
     bool runs[GROUPS_MAX] = {false};
-    (void)pthread_mutex_init(&team->mutex, NULL);
-    (void)pthread_cond_init(&team->has_met, NULL);
+    (void)pthread_mutex_init(&team->mutex, nullptr);
+    (void)pthread_cond_init(&team->has_met, nullptr);
     team->thread_count = count;
     team->member_count = count;
     for (uint32_t i = 0; i < count; i++) {
@@ -127,7 +127,7 @@ int team_run(struct team *team, struct team_work work, uint32_t count, struct fa
     }
     for (uint32_t i = 0; i < count; i++) {
         if (runs[i]) {
-            (void)pthread_join(members[i].thread, NULL);
+            (void)pthread_join(members[i].thread, nullptr);
         }
     }
     (void)pthread_cond_destroy(&team->has_met);

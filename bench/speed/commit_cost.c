@@ -72,7 +72,7 @@ static const struct step commit_steps[] = {
 struct session_port {
     struct nic nic;
     struct nic *ring;
-    const struct nic_frame *frame; /* For the client that polls next, or NULL. */
+    const struct nic_frame *frame; /* For the client that polls next, or nullptr. */
 };
 
 struct rig {
@@ -171,16 +171,16 @@ static uint32_t session_rx_burst(struct nic *nic, struct nic_frame *frames, uint
 {
     (void)frames_max;
     const struct session_port *port = (void *)nic;
-    if (port->frame != NULL) {
+    if (port->frame != nullptr) {
         frames[0] = *port->frame;
     }
-    return port->frame != NULL;
+    return port->frame != nullptr;
 }
 
 static void session_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
 {
     (void)frames, (void)count;
-    ((struct session_port *)(void *)nic)->frame = NULL;
+    ((struct session_port *)(void *)nic)->frame = nullptr;
 }
 
 static uint32_t session_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
@@ -206,7 +206,7 @@ static void step_sessions(struct rig *rig, bool appends)
     struct nic_frame frame;
     while (nic_rx_burst(port->ring, &frame, 1) == 1) {
         rig->client = receiver_of(rig, &frame);
-        for (port->frame = &frame; port->frame != NULL;) {
+        for (port->frame = &frame; port->frame != nullptr;) {
             cost_client(rig, 0);
         }
         nic_rx_release(port->ring, &frame, 1);
@@ -369,7 +369,7 @@ static struct disk *open_disk(struct rig *rig, struct mem *mem, uint8_t node)
     memory_ops = disk->ops;
     ops = *memory_ops;
     ops.submit = is_timed ? timed_disk : cost_disk;
-    ops.prefetch = NULL;
+    ops.prefetch = nullptr;
     disk->ops = &ops;
     disk->durable = true; /* The replica does all that it does for a real disk. */
     const struct format_config format = {.cluster = CLUSTER, .store = node, .node = node};
@@ -396,7 +396,7 @@ static void open_replica(struct rig *rig, uint8_t number)
     uint64_t bytes = replica_memory_bytes(&config) + disk_memory_memory_bytes(LOG_BYTES) +
                      2 * PAGE_BYTES + MEM_GAPS_BYTES;
     /* mem_open() would touch the whole disk, which takes long under callgrind. */
-    void *base = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    void *base = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     require(base != MAP_FAILED, "no memory for a replica");
     if (is_timed) { /* As in a node. The disk comes first. */
         (void)madvise((uint8_t *)base + LOG_BYTES, bytes - LOG_BYTES, MADV_HUGEPAGE);
@@ -469,8 +469,8 @@ int main(int argc, char **argv)
     require(argc == 5 || is_timed,
             "usage: commit-cost BYTES OUTSTANDING RECORDS plain|keys|sessions, or "
             "BYTES 1 RECORDS plain|keys time");
-    rig.record_bytes = strtoull(argv[1], NULL, 10);
-    rig.outstanding_max = strtoull(argv[2], NULL, 10);
+    rig.record_bytes = strtoull(argv[1], nullptr, 10);
+    rig.outstanding_max = strtoull(argv[2], nullptr, 10);
     open_ports(&rig, strcmp(argv[4], "keys") == 0);
     for (uint8_t i = 0; i < NODE_COUNT; i++) {
         open_replica(&rig, i);
@@ -481,8 +481,8 @@ int main(int argc, char **argv)
     } else {
         open_client(&rig, rig.nics[NODE_COUNT]);
     }
-    uint64_t count = run_load(&rig, strtoull(argv[3], NULL, 10));
-    for (char line[64]; is_timed && fgets(line, sizeof line, stdin) != NULL;) {
+    uint64_t count = run_load(&rig, strtoull(argv[3], nullptr, 10));
+    for (char line[64]; is_timed && fgets(line, sizeof line, stdin) != nullptr;) {
         time_commits(&rig, count);
     }
     require(leads(rig.replicas[0]), "the leader has changed");

@@ -111,15 +111,15 @@ static void serve(const struct server *server, const struct request *request)
         serve_transfer(server, request);
         break;
     case FUSE_FSYNC:
-        require(nanosleep(&server->flush, NULL) == 0, "sleep");
-        reply(server, unique, 0, NULL, 0);
+        require(nanosleep(&server->flush, nullptr) == 0, "sleep");
+        reply(server, unique, 0, nullptr, 0);
         break;
     case FUSE_FORGET:
     case FUSE_BATCH_FORGET:
     case FUSE_INTERRUPT:
         break; /* The kernel expects no reply. */
     default:
-        reply(server, unique, -ENOSYS, NULL, 0);
+        reply(server, unique, -ENOSYS, nullptr, 0);
     }
 }
 
@@ -127,7 +127,8 @@ static int mount_over(const char *path)
 {
     int device = open("/dev/fuse", O_RDWR);
     require(device >= 0, "open /dev/fuse");
-    require(unshare(CLONE_NEWNS) == 0 && mount("none", "/", "none", MS_REC | MS_PRIVATE, NULL) == 0,
+    require(unshare(CLONE_NEWNS) == 0 &&
+                mount("none", "/", "none", MS_REC | MS_PRIVATE, nullptr) == 0,
             "create a mount namespace");
     char options[80];
     (void)snprintf(options, sizeof options, "fd=%d,rootmode=%o,user_id=%u,group_id=%u", device,
@@ -139,12 +140,12 @@ static int mount_over(const char *path)
 int main(int argc, char **argv)
 {
     static struct request request; /* Large. */
-    const uint64_t bytes = argc == 4 ? strtoull(argv[2], NULL, 10) : 0;
+    const uint64_t bytes = argc == 4 ? strtoull(argv[2], nullptr, 10) : 0;
     if (bytes == 0) {
         fputs("usage: flushing-file PATH BYTES FLUSH_NS\n", stderr);
         return 2;
     }
-    const uint64_t flush_ns = strtoull(argv[3], NULL, 10);
+    const uint64_t flush_ns = strtoull(argv[3], nullptr, 10);
     struct server server = {.flush = {.tv_sec = (time_t)(flush_ns / NS_PER_SEC),
                                       .tv_nsec = (long)(flush_ns % NS_PER_SEC)}};
     require(mem_open(&server.content, bytes) == 0, "allocate the file");

@@ -39,10 +39,10 @@ static const char usage[] =
 
 struct member {
     struct thole *client;
-    struct thole_reader *reader; /* NULL: it does not read, or its range has ended. */
+    struct thole_reader *reader; /* nullptr: it does not read, or its range has ended. */
     uint64_t records;            /* Committed or read. */
     uint64_t bytes;              /* Read. */
-    struct read_back *sent;      /* NULL: its records are not verified. */
+    struct read_back *sent;      /* nullptr: its records are not verified. */
 };
 
 static struct member members[CLIENTS_MAX];
@@ -78,7 +78,7 @@ static void count_completion(void *context, const struct thole_completion *compl
     }
     struct member *member = context;
     member->records++;
-    if (member->sent != NULL) {
+    if (member->sent != nullptr) {
         read_back_committed(member->sent, completion);
     }
 }
@@ -96,7 +96,7 @@ static struct member *add_member(const char *path)
                                       .touch_memory = touches_memory};
     struct thole_error error;
     member->client = thole_client_open(&settings, &error);
-    if (member->client == NULL) {
+    if (member->client == nullptr) {
         fail(error.text);
     }
     sockets[member_count++] = (struct pollfd){.fd = thole_fd(member->client), .events = POLLIN};
@@ -164,8 +164,8 @@ static void append_until(struct member *member, uint64_t count, size_t bytes)
 {
     int result = 0;
     while (result == 0 && member->records + thole_pending(member->client) < count) {
-        result = member->sent != NULL ? read_back_append(member->sent, member->client)
-                                      : thole_append(member->client, payload, bytes, 0);
+        result = member->sent != nullptr ? read_back_append(member->sent, member->client)
+                                         : thole_append(member->client, payload, bytes, 0);
         check(member, result);
     }
 }
@@ -225,7 +225,7 @@ static void sleep_until(uint64_t end_ns)
 {
     uint64_t now_ns = clock_now_ns();
     if (now_ns < end_ns) {
-        (void)nanosleep(&(struct timespec){.tv_nsec = (long)(end_ns - now_ns)}, NULL);
+        (void)nanosleep(&(struct timespec){.tv_nsec = (long)(end_ns - now_ns)}, nullptr);
     }
 }
 
@@ -331,7 +331,7 @@ static void measure_closed_loop(struct closed_loop *loop, uint64_t length_ns)
     client_ns = cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID) - client_ns;
     node_ns = nodes_cpu_time_ns(loop) - node_ns;
     const char *failure = read_back_verify(&loop->sent, loop->writer->client);
-    if (failure != NULL) {
+    if (failure != nullptr) {
         fail(failure);
     }
     printf("{\"records\": %" PRIu64 ", \"ns\": %" PRIu64 ", \"client_cpu_ns\": %" PRIu64
@@ -354,18 +354,18 @@ static void run_closed_loops(const char *path, uint64_t length_ns, char **words)
     if (loop.shares_cpu) {
         polling_thread_init(); /* With longer time slices than the nodes, each yield loses turns. */
     }
-    for (char *pid = strtok(words[1], ","); pid != NULL; pid = strtok(NULL, ",")) {
+    for (char *pid = strtok(words[1], ","); pid != nullptr; pid = strtok(nullptr, ",")) {
         if (loop.node_count == PIDS_MAX ||
-            clock_getcpuclockid((pid_t)strtol(pid, NULL, 10),
+            clock_getcpuclockid((pid_t)strtol(pid, nullptr, 10),
                                 &loop.node_clocks[loop.node_count++]) != 0) {
             fail("PIDS must be those of the nodes, with commas between them");
         }
     }
     loop.writer = add_member(path);
     loop.writer->sent = &loop.sent;
-    for (char **load = words + 2; *load != NULL; load += 2) {
-        loop.bytes = strtoull(load[0], NULL, 10);
-        loop.outstanding = strtoull(load[1], NULL, 10);
+    for (char **load = words + 2; *load != nullptr; load += 2) {
+        loop.bytes = strtoull(load[0], nullptr, 10);
+        loop.outstanding = strtoull(load[1], nullptr, 10);
         if (loop.bytes < READ_BACK_BYTES_MIN || loop.outstanding == 0) {
             fail("BYTES must be at least 8, and OUTSTANDING at least 1");
         }
@@ -384,7 +384,7 @@ int main(int argc, char **argv)
     }
     uint64_t numbers[7] = {0};
     for (int i = 2; i < argc && i < 7; i++) {
-        numbers[i] = strtoull(argv[i], NULL, 10);
+        numbers[i] = strtoull(argv[i], nullptr, 10);
     }
     uint64_t length_ns = numbers[2] * NS_PER_MS;
     if (argc == 7 && strcmp(argv[3], "write") == 0) {

@@ -56,8 +56,8 @@ struct load {
     struct writer writers[CLIENTS_MAX];
     uint32_t writer_count;
     uint32_t group;
-    const char *probe; /* NULL: none. */
-    const char *pids;  /* NULL: no node is killed. */
+    const char *probe; /* nullptr: none. */
+    const char *pids;  /* nullptr: no node is killed. */
     uint32_t polls_per_yield;
     int epoll;       /* -1: the thread polls. */
     uint64_t end_ns; /* From then on no record is sent. */
@@ -86,7 +86,7 @@ static void add_writer(struct load *load, const char *path)
                                             .touch_memory = load->pids == nullptr};
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
-    require(client != NULL, error.text);
+    require(client != nullptr, error.text);
     struct writer *writer = &load->writers[load->writer_count++];
     writer->client = client;
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = writer};
@@ -212,7 +212,7 @@ static uint64_t run_load(struct load *load, uint64_t length_ns)
 
 static void run_probe(const struct load *load)
 {
-    if (load->probe != NULL) {
+    if (load->probe != nullptr) {
         require(fflush(stdout) == 0 && system(load->probe) == 0, "the probe has failed");
     }
 }
@@ -227,7 +227,7 @@ static void measure(struct load *load, uint64_t length_ns)
     double elapsed_ns = (double)run_load(load, length_ns);
     run_probe(load);
     const char *failure = read_back_verify(&load->sent, load->writers[0].client);
-    require(failure == NULL, failure);
+    require(failure == nullptr, failure);
     printf("{\"clients\": %u, \"per_s\": %.1f, \"p50_ns\": %" PRIu64 ", \"p99_ns\": %" PRIu64
            ", \"busy_share\": %g, \"verified_share\": %g, \"probed_records\": %" PRIu64 "}\n",
            load->writer_count, (double)load->latency.count * 1e9 / elapsed_ns,
@@ -282,7 +282,7 @@ int main(int argc, char **argv)
     static struct load load; /* Large. */
     for (; argc > 2 && strncmp(argv[1], "--", 2) == 0; argc -= 2, argv += 2) {
         if (strcmp(argv[1], "--group") == 0) {
-            load.group = (uint32_t)strtoul(argv[2], NULL, 10);
+            load.group = (uint32_t)strtoul(argv[2], nullptr, 10);
         } else if (strcmp(argv[1], "--kill") == 0) {
             load.pids = argv[2];
         } else {
@@ -301,10 +301,10 @@ int main(int argc, char **argv)
     }
     raise_descriptor_limit();
     for (int i = 4; i < argc; i++) {
-        uint64_t count = strtoull(argv[i], NULL, 10);
+        uint64_t count = strtoull(argv[i], nullptr, 10);
         require(count > load.writer_count && count <= CLIENTS_MAX,
                 "CLIENTS must ascend from 1 to 1000");
-        const uint64_t length_ns = strtoull(argv[2], NULL, 10) * NS_PER_MS;
+        const uint64_t length_ns = strtoull(argv[2], nullptr, 10) * NS_PER_MS;
         const uint64_t begin_ns = clock_now_ns();
         while (load.writer_count < count) {
             add_writer(&load, argv[1]);

@@ -68,7 +68,7 @@ static const char *compare(struct read_back *load, const struct thole_item *item
         return "the log has a record that this load did not send";
     }
     if (number < oldest_number(load)) {
-        return NULL;
+        return nullptr;
     }
     uint64_t *offset = &load->offsets[number % READ_BACK_RECORDS];
     if (*offset == FOUND) {
@@ -79,7 +79,7 @@ static const char *compare(struct read_back *load, const struct thole_item *item
     }
     *offset = FOUND;
     load->verified++;
-    return NULL;
+    return nullptr;
 }
 
 /* Compare the records from the first unread one to the end of the log. Returns 0, or an error of
@@ -94,8 +94,9 @@ static int read_to_end(struct read_back *load, struct thole_reader *reader, cons
     uint64_t from = min_u64(first_unread_offset(load, bounds.start), bounds.end);
     result = thole_reader_narrow(
         reader, &(struct thole_range){.size = sizeof(struct thole_range), .from = from});
-    const struct thole_item *item = NULL;
-    while (result >= 0 && *failure == NULL && (result = thole_reader_next(reader, &item, -1)) > 0) {
+    const struct thole_item *item = nullptr;
+    while (result >= 0 && *failure == nullptr &&
+           (result = thole_reader_next(reader, &item, -1)) > 0) {
         *failure = compare(load, item);
     }
     if (result == 0 && first_unread_offset(load, bounds.start) != THOLE_NO_OFFSET) {
@@ -110,10 +111,10 @@ const char *read_back_verify(struct read_back *load, struct thole *client)
     if (load->lacks_offset) {
         return "a record was acknowledged without its offset";
     }
-    const char *failure = NULL;
+    const char *failure = nullptr;
     int result = -ERANGE; /* The retention may still remove records for some time after a load. */
     for (int attempt = 0; result == -ERANGE && attempt < ATTEMPTS_MAX; attempt++) {
-        struct thole_reader *reader = NULL;
+        struct thole_reader *reader = nullptr;
         result = thole_reader_open(client, &all, &reader);
         if (result == 0) {
             result = read_to_end(load, reader, &failure);
@@ -123,7 +124,8 @@ const char *read_back_verify(struct read_back *load, struct thole *client)
     if (result < 0) {
         return thole_error_text(client);
     }
-    return failure == NULL && load->verified == 0 ? "the log has no record of the load" : failure;
+    return failure == nullptr && load->verified == 0 ? "the log has no record of the load"
+                                                     : failure;
 }
 
 double read_back_share(const struct read_back *load, uint64_t count)

@@ -33,7 +33,7 @@ int read_back_append(struct read_back *load, struct thole *client);
 
 void read_back_committed(struct read_back *load, const struct thole_completion *completion);
 
-/* Read the log, once every record is committed. Returns NULL, or what is wrong. */
+/* Read the log, once every record is committed. Returns nullptr, or what is wrong. */
 const char *read_back_verify(struct read_back *load, struct thole *client);
 
 /* The share of the load's newest `count` records that are verified. */

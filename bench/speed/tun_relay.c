@@ -79,13 +79,13 @@ static uint64_t send_due_packets(void)
 
 int main(int argc, char **argv)
 {
-    relay.delay_ns = argc == 5 ? strtoull(argv[2], NULL, 10) : UINT64_MAX;
+    relay.delay_ns = argc == 5 ? strtoull(argv[2], nullptr, 10) : UINT64_MAX;
     if (relay.delay_ns >= NS_PER_SEC) {
         fprintf(stderr, "usage: tun-relay DEVICE DELAY_NS LOSS_PERCENT SEED\n");
         return 2;
     }
-    relay.loss_percent = strtoull(argv[3], NULL, 10);
-    prng_init(&relay.prng, strtoull(argv[4], NULL, 10));
+    relay.loss_percent = strtoull(argv[3], nullptr, 10);
+    prng_init(&relay.prng, strtoull(argv[4], nullptr, 10));
     struct ifreq device = {.ifr_flags = IFF_TUN | IFF_NO_PI};
     (void)snprintf(device.ifr_name, sizeof(device.ifr_name), "%s", argv[1]);
     relay.fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
@@ -100,6 +100,6 @@ int main(int argc, char **argv)
         receive_packets();
         struct timespec wait = {.tv_nsec = (long)send_due_packets()};
         struct pollfd readable = {.fd = relay.fd, .events = POLLIN};
-        (void)ppoll(&readable, relay.tail - relay.head < PACKETS_MAX, &wait, NULL);
+        (void)ppoll(&readable, relay.tail - relay.head < PACKETS_MAX, &wait, nullptr);
     }
 }

@@ -39,12 +39,12 @@ static void end_open(struct end *end, const char *name)
     }
     const struct xsk_socket_config config = {
         .rx_size = BUFFERS, .tx_size = BUFFERS, .bind_flags = XDP_USE_NEED_WAKEUP};
-    struct xsk_umem *memory = NULL;
-    end->buffers = mmap(NULL, BUFFERS * BUFFER_BYTES, PROT_READ | PROT_WRITE,
+    struct xsk_umem *memory = nullptr;
+    end->buffers = mmap(nullptr, BUFFERS * BUFFER_BYTES, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (end->buffers == MAP_FAILED ||
         xsk_umem__create(&memory, end->buffers, BUFFERS * BUFFER_BYTES, &end->fill,
-                         &end->completion, NULL) != 0 ||
+                         &end->completion, nullptr) != 0 ||
         xsk_socket__create(&end->socket, name, 0, memory, &end->rx, &end->tx, &config) != 0) {
         err(1, "cannot open an AF_XDP socket on %s", name);
     }
@@ -65,7 +65,7 @@ static void end_open(struct end *end, const char *name)
                 (struct xdp_desc){i * BUFFER_BYTES, HEADERS_BYTES + PAYLOAD_BYTES};
         }
         xsk_ring_prod__submit(&end->tx, count);
-        (void)send(xsk_socket__fd(end->socket), NULL, 0, MSG_DONTWAIT);
+        (void)send(xsk_socket__fd(end->socket), nullptr, 0, MSG_DONTWAIT);
         xsk_ring_cons__release(&end->completion,
                                xsk_ring_cons__peek(&end->completion, BUFFERS, &at));
     }
@@ -124,6 +124,6 @@ int main(int argc, char **argv)
     if (argc == 2) {
         send_packets(&end);
     }
-    count_packets(&end, strtoull(argv[2], NULL, 10) * 1000000u);
+    count_packets(&end, strtoull(argv[2], nullptr, 10) * 1000000u);
     return 0;
 }

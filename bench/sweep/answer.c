@@ -47,10 +47,10 @@ static enum answer_limit limit_of(const struct measurement *run)
                : run->is_generator_limited ? ANSWER_GENERATOR
                                            : ANSWER_OVERLOAD;
     }
-    return run->refused > 0       ? ANSWER_REFUSALS
-           : run->was_warming_up  ? ANSWER_WARMUP
-           : run->invalid != NULL ? ANSWER_INVALID
-                                  : ANSWER_OBJECTIVE;
+    return run->refused > 0          ? ANSWER_REFUSALS
+           : run->was_warming_up     ? ANSWER_WARMUP
+           : run->invalid != nullptr ? ANSWER_INVALID
+                                     : ANSWER_OBJECTIVE;
 }
 
 static struct rate_runs runs_at(const struct sweep *sweep, struct point point, uint64_t per_s)
@@ -118,29 +118,29 @@ struct answer answer_of(const struct sweep *sweep, uint32_t curve)
             answer.first = &sweep->runs[i];
         }
     }
-    if (answer.first == NULL) {
+    if (answer.first == nullptr) {
         return answer;
     }
     for (uint32_t i = 0; i < sweep->run_count; i++) {
         answer.has_bad_records |= sweep->runs[i].measurement.has_bad_records;
     }
     struct point point = answer.first->point;
-    const struct search *search = plan->searches ? &sweep->searches[curve] : NULL;
-    struct search_state state = search != NULL ? search_state(search) : list_state(sweep, point);
+    const struct search *search = plan->searches ? &sweep->searches[curve] : nullptr;
+    struct search_state state = search != nullptr ? search_state(search) : list_state(sweep, point);
     struct rate_runs kept = runs_at(sweep, point, state.passed_per_s);
     qsort(kept.met, kept.met_count, sizeof(const struct sweep_run *), compare_p50);
     answer.kept = kept.met[kept.met_count / 2];
     answer.failed_per_s = state.failed_per_s;
     struct rate_runs failed = runs_at(sweep, point, state.failed_per_s);
     answer.limit =
-        search != NULL && failed.missed_count < SEARCH_MISSES ? ANSWER_CAPACITY : failed.limit;
-    if (search != NULL ? search_next(search) != 0 : sweep->stopped.code != 0) {
+        search != nullptr && failed.missed_count < SEARCH_MISSES ? ANSWER_CAPACITY : failed.limit;
+    if (search != nullptr ? search_next(search) != 0 : sweep->stopped.code != 0) {
         answer.limit = ANSWER_INCOMPLETE;
     } else if (state.failed_per_s == 0) {
         answer.limit = ANSWER_RANGE;
     } else if ((plan->has_small_window[answer.first - sweep->runs] &&
                 answer.limit <= ANSWER_CAPACITY) ||
-               (search != NULL && search->is_generator_limited &&
+               (search != nullptr && search->is_generator_limited &&
                 answer.limit <= ANSWER_OBJECTIVE)) {
         answer.limit = ANSWER_GENERATOR;
     }
@@ -163,7 +163,7 @@ static void print_latency(const struct measurement *run, FILE *out)
     const double *figures = run->figures;
     if (!isnan(figures[FIGURE_P50])) {
         print_percentiles(figures[FIGURE_P50], figures[FIGURE_P99], out);
-        fputs(run->untrusted != NULL ? " (latency not trusted)" : "", out);
+        fputs(run->untrusted != nullptr ? " (latency not trusted)" : "", out);
     }
 }
 
@@ -182,7 +182,7 @@ static void print_setup(const struct measurement *run, FILE *out)
     double nodes = input_number(run->config, "nodes");
     double writers = input_number(run->config, "writers");
     fprintf(out, ", with records of %.0f B", input_number(run->config, "size_bytes"));
-    if (input_at(run->config, "burst") != NULL) {
+    if (input_at(run->config, "burst") != nullptr) {
         fprintf(out, " in bursts of %.0f", input_number(run->config, "burst"));
     }
     if (writers > 1) {
@@ -197,7 +197,7 @@ static void print_setup(const struct measurement *run, FILE *out)
 void answer_print(const struct answer *answer, const struct plan *plan, FILE *out)
 {
     const struct measurement *run =
-        &(answer->kept != NULL ? answer->kept : answer->first)->measurement;
+        &(answer->kept != nullptr ? answer->kept : answer->first)->measurement;
     char rate[UNITS_TEXT_BYTES];
     char objective[OBJECTIVE_TEXT_BYTES];
     if (answer->has_bad_records) {
@@ -206,7 +206,7 @@ void answer_print(const struct answer *answer, const struct plan *plan, FILE *ou
     result_print_text(out, "", plan->options.name, ": ");
     result_print_text(out, "", input_text(run->config, "target", "thole"), "");
     fputs(" kept ", out);
-    if (answer->kept == NULL) {
+    if (answer->kept == nullptr) {
         fputs("no rate", out);
     } else {
         fprintf(out, "%s%s records/s", answer->limit >= ANSWER_PAUSES ? "at least " : "",
@@ -217,10 +217,10 @@ void answer_print(const struct answer *answer, const struct plan *plan, FILE *ou
     }
     result_print_text(out, " within the objective (", objective_text(&plan->objective, objective),
                       ")");
-    if (answer->kept != NULL) {
+    if (answer->kept != nullptr) {
         print_latency(run, out);
     }
-    if (run->is_early && answer->kept != NULL) {
+    if (run->is_early && answer->kept != nullptr) {
         print_early(run, out);
     } else if (run->is_early) {
         fputs(" with early acknowledgements", out);
@@ -236,19 +236,19 @@ void answer_print(const struct answer *answer, const struct plan *plan, FILE *ou
 static json_t *answer_json(const struct answer *answer, const struct plan *plan)
 {
     const struct sweep_run *kept = answer->kept;
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
     FILE *out = open_memstream(&text, &bytes);
-    ASSERT(out != NULL);
+    ASSERT(out != nullptr);
     answer_print(answer, plan, out);
     (void)fclose(out);
-    json_t *object =
-        json_pack("{s:s, s:o, s:o, s:s, s:O?, s:s?}", "text", text, "highest_rate_per_s",
-                  kept != NULL ? output_number(rate_of(kept)) : json_null(), "failed_rate_per_s",
-                  output_number_if(answer->failed_per_s != 0, answer->failed_per_s), "limited_by",
-                  limits[answer->limit].key, "latency_ns",
-                  kept != NULL ? input_at(kept->measurement.result, "latency_ns.response") : NULL,
-                  "folder", kept != NULL && plan->options.out != NULL ? kept->folder : NULL);
+    json_t *object = json_pack(
+        "{s:s, s:o, s:o, s:s, s:O?, s:s?}", "text", text, "highest_rate_per_s",
+        kept != nullptr ? output_number(rate_of(kept)) : json_null(), "failed_rate_per_s",
+        output_number_if(answer->failed_per_s != 0, answer->failed_per_s), "limited_by",
+        limits[answer->limit].key, "latency_ns",
+        kept != nullptr ? input_at(kept->measurement.result, "latency_ns.response") : nullptr,
+        "folder", kept != nullptr && plan->options.out != nullptr ? kept->folder : nullptr);
     free(text);
     return object;
 }
@@ -258,7 +258,7 @@ json_t *answers_json(const struct sweep *sweep)
     json_t *answers = json_array();
     for (uint32_t curve = 0; curve < answer_curve_count(sweep->plan); curve++) {
         struct answer answer = answer_of(sweep, curve);
-        if (answer.first != NULL) {
+        if (answer.first != nullptr) {
             json_array_append_new(answers, answer_json(&answer, sweep->plan));
         }
     }

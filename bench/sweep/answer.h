@@ -23,8 +23,8 @@ enum answer_limit {
 };
 
 struct answer {
-    const struct sweep_run *first; /* Of the curve; NULL: it has no open loop yet. */
-    const struct sweep_run *kept;  /* The run with the median p50 at that rate; NULL: none. */
+    const struct sweep_run *first; /* Of the curve; nullptr: it has no open loop yet. */
+    const struct sweep_run *kept;  /* The run with the median p50 at that rate; nullptr: none. */
     uint64_t failed_per_s;         /* The next rate above it; 0: none. */
     enum answer_limit limit;
     bool has_bad_records; /* In any run of the sweep. */

@@ -25,7 +25,7 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
     *measurement = (struct measurement){
         .result = result,
         .invalid = json_string_value(json_array_get(input_at(result, "invalid_reasons"), 0)),
-        .untrusted = input_text(result, "latency_why", NULL),
+        .untrusted = input_text(result, "latency_why", nullptr),
         .config = input_at(result, "config"),
         .groups = (uint32_t)fmax(input_number(result, "config.groups"), 1),
         .service_ns = number(result, "latency_ns.service.p50"),
@@ -35,7 +35,7 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
         .is_generator_limited = json_is_true(input_at(result, "generator_limited")),
         .was_warming_up = json_is_true(input_at(result, "warmup_too_short")),
     };
-    if (strict && measurement->invalid == NULL) {
+    if (strict && measurement->invalid == nullptr) {
         measurement->invalid = measurement->untrusted;
     }
     double *figures = measurement->figures;
@@ -48,7 +48,7 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
     figures[FIGURE_EARLY_SHARE] = number(result, "early.share");
     figures[FIGURE_DURABLE_P50] = number(result, "early.until_durable_ns.p50");
     figures[FIGURE_DURABLE_P99] = number(result, "early.until_durable_ns.p99");
-    measurement->is_early = input_at(result, "early") != NULL;
+    measurement->is_early = input_at(result, "early") != nullptr;
     measurement->is_on_disk =
         measurement->is_early ? strcmp(input_text(result, "config.durability", ""), "dsync") == 0
                               : json_is_true(input_at(result, "durable"));
@@ -60,7 +60,7 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
         figures[FIGURE_ACHIEVED] * measurement->service_ns / 1e9 > FULL_SHARE * window;
 
     json_t *refused = input_at(result, "counts.refused");
-    for (void *at = json_object_iter(refused); at != NULL;
+    for (void *at = json_object_iter(refused); at != nullptr;
          at = json_object_iter_next(refused, at)) {
         measurement->refused += (uint64_t)json_integer_value(json_object_iter_value(at));
     }

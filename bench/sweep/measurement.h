@@ -39,8 +39,8 @@ struct measurement {
     const json_t *config;         /* Of the result. */
     uint32_t groups;              /* Each of them had the load. */
     double figures[FIGURE_COUNT]; /* In nanoseconds, and records a second. */
-    const char *invalid;          /* The first reason; NULL: the run is valid. */
-    const char *untrusted;        /* Why its latencies are not trusted; NULL: they are. */
+    const char *invalid;          /* The first reason; nullptr: the run is valid. */
+    const char *untrusted;        /* Why its latencies are not trusted; nullptr: they are. */
     uint64_t refused;             /* Records. */
     double service_ns;            /* The median; NAN: too few samples. */
     bool fills_window;            /* About --outstanding records were in flight. */

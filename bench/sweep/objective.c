@@ -19,17 +19,18 @@ static int parse_limit(struct objective *objective, char *text, struct fault *fa
 {
     char *sign = strstr(text, LESS_OR_EQUAL);
     size_t sign_bytes = strlen(LESS_OR_EQUAL);
-    if (sign == NULL && (sign = strchr(text, '<')) != NULL) {
+    if (sign == nullptr && (sign = strchr(text, '<')) != nullptr) {
         sign_bytes = sign[1] == '=' ? 2 : 1;
     }
-    if (sign == NULL) {
+    if (sign == nullptr) {
         return option_refuse(
             fault, "has a limit without < or <=: write 'p99.9<=500us', in a shell with the quotes");
     }
     *sign = '\0';
     char name[METRIC_TEXT_BYTES];
-    const struct metric *metric = ascii_text(text, name, sizeof(name)) ? metric_find(name) : NULL;
-    if (metric == NULL || metric < figure_latencies || metric > &figure_latencies[FIGURE_MAX]) {
+    const struct metric *metric =
+        ascii_text(text, name, sizeof(name)) ? metric_find(name) : nullptr;
+    if (metric == nullptr || metric < figure_latencies || metric > &figure_latencies[FIGURE_MAX]) {
         return option_refuse(fault, "has `%.64s`, which is not p50, p90, p99, p99.9, p99.99 or max",
                              text);
     }
@@ -53,7 +54,7 @@ int objective_parse(struct objective *objective, const char *text, struct fault 
         return option_refuse(fault, "has more than %zu bytes", sizeof(copy) - 1);
     }
     (void)snprintf(copy, sizeof(copy), "%s", text);
-    for (char *rest = copy; rest != NULL;) {
+    for (char *rest = copy; rest != nullptr;) {
         if (parse_limit(objective, strsep(&rest, ","), fault) != 0) {
             return fault_errno(fault);
         }
@@ -93,7 +94,7 @@ bool objective_is_met(const struct objective *objective,
                       char why[OBJECTIVE_TEXT_BYTES])
 {
     why[0] = '\0';
-    if (run->invalid != NULL) {
+    if (run->invalid != nullptr) {
         (void)snprintf(why, OBJECTIVE_TEXT_BYTES, "invalid");
     } else if (run->refused > 0) {
         (void)snprintf(why, OBJECTIVE_TEXT_BYTES, "%" PRIu64 " refused", run->refused);

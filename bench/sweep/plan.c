@@ -47,7 +47,7 @@ const struct option_row plan_options[] = {
      "Run each point N times, up to 100, in alternation, and print medians. In a search: the runs "
      "that must pass at a rate (1)",
      OPTION_NUMBER(struct plan, repeat, 1, MEASUREMENT_RUNS_MAX)},
-    {"knee", NULL,
+    {"knee", nullptr,
      "Search the highest rate without overload, at each value of the lists (the default without "
      "lists, --repeat and --objective)",
      OPTION_SWITCH(struct plan, finds_knee)},
@@ -140,13 +140,13 @@ void plan_run(const struct plan *plan, const struct point *point, struct plan_ru
                      plan_value_text(axis, point->values[axis], run->values[axis]));
         }
     }
-    if (plan_varies(plan, AXIS_CLIENTS) && flags_find(&run->flags, "closed") == NULL) {
-        add_flag(&run->flags, "closed", NULL);
+    if (plan_varies(plan, AXIS_CLIENTS) && flags_find(&run->flags, "closed") == nullptr) {
+        add_flag(&run->flags, "closed", nullptr);
     }
     /* A single writer must meet the same nodes as the others of its list. */
     if (plan->lists[AXIS_WRITERS].count > 1 && point->values[AXIS_WRITERS] == 1 &&
-        flags_find(&run->flags, "config") == NULL) {
-        add_flag(&run->flags, "processes", NULL);
+        flags_find(&run->flags, "config") == nullptr) {
+        add_flag(&run->flags, "processes", nullptr);
     }
 }
 
@@ -191,7 +191,7 @@ read_list(struct plan *plan, enum axis axis, const struct flag *flag, struct fau
 
 static int read_flag(struct plan *plan, const struct flag *flag, struct fault *fault)
 {
-    for (uint32_t i = 0; plan_options[i].name != NULL; i++) {
+    for (uint32_t i = 0; plan_options[i].name != nullptr; i++) {
         if (flag->row == &plan_options[i]) {
             return i < AXIS_COUNT ? read_list(plan, i, flag, fault)
                                   : flag_apply(*flag, plan, fault);
@@ -210,7 +210,7 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
     };
     for (uint32_t i = 0; i < sizeof(exclusive) / sizeof(exclusive[0]); i++) {
         const char *const *names = exclusive[i];
-        if (flags_find(flags, names[0]) != NULL && flags_find(flags, names[1]) != NULL) {
+        if (flags_find(flags, names[0]) != nullptr && flags_find(flags, names[1]) != nullptr) {
             return flags_refuse(flags, names[0], names[1], fault,
                                 "--%s cannot be combined with --%s: give one of them", names[0],
                                 names[1]);
@@ -222,10 +222,10 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
         has_list |= plan->lists[axis].count > 0;
         plan->point_count *= plan->lists[axis].count > 0 ? plan->lists[axis].count : 1;
     }
-    plan->finds_knee |= !has_list && !plan->has_objective && flags_find(flags, "repeat") == NULL;
+    plan->finds_knee |= !has_list && !plan->has_objective && flags_find(flags, "repeat") == nullptr;
     uint64_t run_count = (uint64_t)plan->point_count * plan->repeat;
     if (run_count > PLAN_RUNS_MAX) {
-        return flags_refuse(flags, "repeat", NULL, fault,
+        return flags_refuse(flags, "repeat", nullptr, fault,
                             "the lists and --repeat make %" PRIu64
                             " runs, and a sweep has at most %u: "
                             "give fewer values",
@@ -240,7 +240,7 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
 static bool has_small_window(struct options options)
 {
     options.outstanding /= options.writers;
-    return options.target == NULL && options_has(&options, "outstanding") &&
+    return options.target == nullptr && options_has(&options, "outstanding") &&
            options.outstanding < options_saturating_outstanding(&options);
 }
 
@@ -278,8 +278,8 @@ static int plan_search(struct plan *plan, const struct flags *flags, struct faul
             "a closed loop has no rate to search: for the knee, leave out --closed, --clients and "
             "`--rate max`; for a table, give a list such as --clients 1,16 without --knee");
     }
-    if (plan->finds_knee && options->config_path != NULL && flags_find(flags, "knee") == NULL &&
-        flags_find(flags, "up-to") == NULL) {
+    if (plan->finds_knee && options->config_path != nullptr &&
+        flags_find(flags, "knee") == nullptr && flags_find(flags, "up-to") == nullptr) {
         return option_refuse(fault,
                              "a search for the knee overloads the running cluster: ask for it with "
                              "--knee or --up-to, or give a list such as --rates 1k,10k");
@@ -288,8 +288,8 @@ static int plan_search(struct plan *plan, const struct flags *flags, struct faul
                      plan->lists[AXIS_RATE].count == 0 && !is_closed;
     if (!plan->searches) {
         const struct flag *flag = flags_find(flags, "precision");
-        flag = flag != NULL ? flag : flags_find(flags, "up-to");
-        return flag == NULL || flag->line != 0
+        flag = flag != nullptr ? flag : flags_find(flags, "up-to");
+        return flag == nullptr || flag->line != 0
                    ? 0
                    : option_refuse(
                          fault,

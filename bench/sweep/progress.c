@@ -17,7 +17,7 @@
 static bool is_wanted(void)
 {
     const char *terminal = getenv("TERM");
-    return isatty(STDERR_FILENO) == 1 && (terminal == NULL || strcmp(terminal, "dumb") != 0);
+    return isatty(STDERR_FILENO) == 1 && (terminal == nullptr || strcmp(terminal, "dumb") != 0);
 }
 
 void progress_begin_run(struct progress *progress, const char *label, uint32_t runs_left)

@@ -33,11 +33,11 @@ struct folders {
 
 static void write_flag(FILE *out, const char *name, const char *value)
 {
-    fprintf(out, value != NULL ? "--%s=%s" : "--%s", name, value);
+    fprintf(out, value != nullptr ? "--%s=%s" : "--%s", name, value);
     fputc('\0', out);
 }
 
-/* Return the words, which point into `text`, or NULL without memory. The caller frees both. */
+/* Return the words, which point into `text`, or nullptr without memory. The caller frees both. */
 static char **make_words(const struct options *options,
                          const struct flags *flags,
                          const struct folders *folders,
@@ -46,29 +46,29 @@ static char **make_words(const struct options *options,
     static const char command[] = "thole\0bench\0run";
     size_t bytes = 0;
     FILE *out = open_memstream(text, &bytes);
-    if (out == NULL) {
-        return NULL;
+    if (out == nullptr) {
+        return nullptr;
     }
     (void)fwrite(command, 1, sizeof(command), out);
     for (uint32_t i = 0; i < flags->count; i++) {
         write_flag(out, flags->list[i].row->name, flags->list[i].value);
     }
-    write_flag(out, "json", NULL);
-    if (options->out != NULL) {
+    write_flag(out, "json", nullptr);
+    if (options->out != nullptr) {
         write_flag(out, "out", folders->out.path);
     }
     if (folders->logs.temporary) {
         write_flag(out, "dir", folders->logs.path);
     }
     if (options->eal.count > 0) {
-        write_flag(out, "", NULL);
+        write_flag(out, "", nullptr);
     }
     for (int i = 0; i < options->eal.count; i++) {
         fprintf(out, "%s%c", options->eal.list[i], '\0');
     }
     bool is_written = file_close_written(out) == 0;
-    char **words = is_written ? calloc(argz_count(*text, bytes) + 1, sizeof(char *)) : NULL;
-    if (words != NULL) {
+    char **words = is_written ? calloc(argz_count(*text, bytes) + 1, sizeof(char *)) : nullptr;
+    if (words != nullptr) {
         argz_extract(*text, bytes, words);
     }
     return words;
@@ -108,14 +108,15 @@ static void wait_for_end(const struct runner *runner, struct child *child, int m
 static int read_result(const struct child *child, int output, json_t **result, struct fault *fault)
 {
     int code = WIFEXITED(child->status) ? WEXITSTATUS(child->status) : FAULT_INTERNAL;
-    *result = lseek(output, 0, SEEK_SET) == 0 ? json_loadfd(output, JSON_ALLOW_NUL, NULL) : NULL;
-    if (*result != NULL && code <= FAULT_FAILED &&
+    *result =
+        lseek(output, 0, SEEK_SET) == 0 ? json_loadfd(output, JSON_ALLOW_NUL, nullptr) : nullptr;
+    if (*result != nullptr && code <= FAULT_FAILED &&
         !json_is_true(json_object_get(*result, "ended_early"))) {
         return 0;
     }
     char end[CHILD_TEXT_BYTES];
     fault_set(fault, code > 0 && code < FAULT_INTERNAL ? code : FAULT_INTERNAL, "`bench run` %s%s",
-              child_describe_end(child, end), *result == NULL ? " and has no result" : "");
+              child_describe_end(child, end), *result == nullptr ? " and has no result" : "");
     return fault_errno(fault);
 }
 
@@ -156,14 +157,14 @@ run_child(const struct runner *runner, char **words, json_t **result, struct fau
 static int
 make_folder(struct run_folder *folder, const char *parent, const char *name, struct fault *fault)
 {
-    if (parent == NULL) {
+    if (parent == nullptr) {
         return 0;
     }
     int bytes = snprintf(folder->path, sizeof(folder->path), "%s/%s", parent, name);
     errno = ENAMETOOLONG;
     folder->temporary = (size_t)bytes < sizeof(folder->path) &&
-                        (strstr(name, "XXXXXX") != NULL ? mkdtemp(folder->path) != NULL
-                                                        : mkdir(folder->path, 0777) == 0);
+                        (strstr(name, "XXXXXX") != nullptr ? mkdtemp(folder->path) != nullptr
+                                                           : mkdir(folder->path, 0777) == 0);
     if (!folder->temporary) {
         return fault_set(
             fault, FAULT_ENVIRONMENT,
@@ -174,15 +175,15 @@ make_folder(struct run_folder *folder, const char *parent, const char *name, str
     return 0;
 }
 
-/* Return where the logs of a run go, or NULL if it has none. The sweep makes and removes their
+/* Return where the logs of a run go, or nullptr if it has none. The sweep makes and removes their
  * folder, so a run that crashes leaves nothing. */
 static const char *logs_parent(const struct options *options)
 {
-    bool is_in_process = options->target == NULL && !options_bench_starts_nodes(options);
-    if (options->config_path != NULL || (is_in_process && options->memory)) {
-        return NULL;
+    bool is_in_process = options->target == nullptr && !options_bench_starts_nodes(options);
+    if (options->config_path != nullptr || (is_in_process && options->memory)) {
+        return nullptr;
     }
-    return options->folder != NULL ? options->folder : ".";
+    return options->folder != nullptr ? options->folder : ".";
 }
 
 int runner_run(const struct runner *runner,
@@ -198,15 +199,15 @@ int runner_run(const struct runner *runner,
             make_folder(&folders.logs, logs_parent(runner->options), "thole-sweep-XXXXXX", fault);
     }
     if (error == 0) {
-        char *text = NULL;
+        char *text = nullptr;
         char **words = make_words(runner->options, flags, &folders, &text);
-        error = words != NULL ? run_child(runner, words, result, fault)
-                              : fault_set(fault, FAULT_ENVIRONMENT, "no memory");
+        error = words != nullptr ? run_child(runner, words, result, fault)
+                                 : fault_set(fault, FAULT_ENVIRONMENT, "no memory");
         free(words);
         free(text);
     }
     run_folder_close(&folders.logs);
-    if (*result == NULL) {
+    if (*result == nullptr) {
         run_folder_close(&folders.out);
     }
     return error;

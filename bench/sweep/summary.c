@@ -31,9 +31,9 @@ static json_t *figure_json(enum figure figure, double value)
 static json_t *run_json(const struct plan *plan, const struct sweep_run *run)
 {
     return json_pack("{s:s?, s:o, s:s?, s:O}", "folder",
-                     plan->options.out != NULL ? run->folder : NULL, "meets_objective",
+                     plan->options.out != nullptr ? run->folder : nullptr, "meets_objective",
                      plan->has_objective ? json_boolean(run->is_met) : json_null(), "missed_why",
-                     plan->has_objective && !run->is_met ? run->why : NULL, "result",
+                     plan->has_objective && !run->is_met ? run->why : nullptr, "result",
                      run->measurement.result);
 }
 
@@ -116,7 +116,7 @@ json_t *sweep_json(const struct sweep *sweep)
 {
     const struct plan *plan = sweep->plan;
     json_t *words = json_array();
-    for (char *const *word = command_typed_words(); word != NULL && *word != NULL; word++) {
+    for (char *const *word = command_typed_words(); word != nullptr && *word != nullptr; word++) {
         json_array_append_new(words, output_path(*word));
     }
     json_t *points = json_array();

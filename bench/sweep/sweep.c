@@ -27,12 +27,13 @@ struct sweep_row sweep_row(const struct sweep *sweep, uint32_t number)
     for (uint32_t i = number; i < sweep->run_count; i += round_runs) {
         const struct sweep_run *run = &sweep->runs[i];
         row.runs[row.run_count++] = run;
-        row.valid_count += run->measurement.invalid == NULL;
+        row.valid_count += run->measurement.invalid == nullptr;
         row.overloaded_count += run->measurement.is_only_overloaded;
-        if (row.invalid == NULL && !run->measurement.is_only_overloaded) {
+        if (row.invalid == nullptr && !run->measurement.is_only_overloaded) {
             row.invalid = run->measurement.invalid;
         }
-        row.is_untrusted |= run->measurement.invalid == NULL && run->measurement.untrusted != NULL;
+        row.is_untrusted |=
+            run->measurement.invalid == nullptr && run->measurement.untrusted != nullptr;
         row.met_count += run->is_met;
         row.why = row.why[0] != '\0' ? row.why : run->why;
     }
@@ -49,7 +50,7 @@ struct sweep_row sweep_row(const struct sweep *sweep, uint32_t number)
 
 /* ---- Runs. ---- */
 
-/* Make the next run. Returns NULL, with `stopped` set, if it failed. Its result is kept. */
+/* Make the next run. Returns nullptr, with `stopped` set, if it failed. Its result is kept. */
 static const struct sweep_run *
 measure(struct sweep *sweep, const struct runner *runner, struct point point, uint32_t runs_left)
 {
@@ -64,13 +65,13 @@ measure(struct sweep *sweep, const struct runner *runner, struct point point, ui
     plan_run(plan, &point, &flags);
 
     struct fault fault = {0};
-    json_t *result = NULL;
+    json_t *result = nullptr;
     progress_begin_run(runner->progress, label.text, runs_left);
     int code = runner_run(runner, &flags.flags, run->folder, &result, &fault);
     progress_end_run(runner->progress);
-    if (result != NULL && !measurement_read(&run->measurement, result, plan->options.strict)) {
+    if (result != nullptr && !measurement_read(&run->measurement, result, plan->options.strict)) {
         json_decref(result);
-        result = NULL;
+        result = nullptr;
         code = fault_set(&fault, FAULT_INTERNAL, "`bench run` printed an object that is no result");
     }
     if (code == 0) {
@@ -82,8 +83,8 @@ measure(struct sweep *sweep, const struct runner *runner, struct point point, ui
                   fault.text);
     }
     run->is_met = objective_is_met(&plan->objective, &run->measurement, run->why);
-    sweep->run_count += result != NULL;
-    return code == 0 ? run : NULL;
+    sweep->run_count += result != nullptr;
+    return code == 0 ? run : nullptr;
 }
 
 static void run_lists(struct sweep *sweep, const struct runner *runner)
@@ -92,7 +93,7 @@ static void run_lists(struct sweep *sweep, const struct runner *runner)
     uint32_t total = plan->point_count * plan->repeat;
     for (uint32_t i = 0; i < total; i++) {
         uint32_t number = i % plan->point_count;
-        if (measure(sweep, runner, plan_point(plan, number), total - i) == NULL) {
+        if (measure(sweep, runner, plan_point(plan, number), total - i) == nullptr) {
             return;
         }
         if (total - i <= plan->point_count) {
@@ -125,7 +126,7 @@ static void run_searches(struct sweep *sweep, const struct runner *runner)
             continue;
         }
         const struct sweep_run *run = measure(sweep, runner, point, searches_runs_left(sweep));
-        if (run == NULL) {
+        if (run == nullptr) {
             return;
         }
         const struct measurement *found = &run->measurement;
@@ -167,7 +168,7 @@ static void judge(const struct sweep *sweep, struct fault *fault)
     uint32_t invalid_count = 0;
     uint32_t overloaded_count = 0;
     for (uint32_t i = 0; i < sweep->run_count; i++) {
-        invalid_count += sweep->runs[i].measurement.invalid != NULL;
+        invalid_count += sweep->runs[i].measurement.invalid != nullptr;
         overloaded_count += sweep->runs[i].measurement.is_only_overloaded;
         if (sweep->runs[i].measurement.has_bad_records) {
             fault_set(fault, FAULT_FAILED, "run %u lost, doubled, reordered or damaged records",
@@ -218,7 +219,7 @@ static int conclude(struct sweep *sweep)
         sweep_print_end(sweep);
     }
     struct fault writing = {0};
-    if (options->out != NULL && sweep_write_summary(sweep, &writing) != 0) {
+    if (options->out != nullptr && sweep_write_summary(sweep, &writing) != 0) {
         code = command_fail(&writing);
     }
     int verdict = fault.code != 0 ? command_fail(&fault) : 0;
@@ -230,15 +231,16 @@ int sweep_execute(const struct plan *plan)
     static struct sweep sweep; /* Too large for the stack. */
     const struct options *options = &plan->options;
     struct fault fault = {0};
-    if ((options->out != NULL && sweep_prepare_folder(options->out, &fault) != 0) ||
-        (options->folder != NULL && out_folder_prepare_for("dir", options->folder, &fault) != 0)) {
+    if ((options->out != nullptr && sweep_prepare_folder(options->out, &fault) != 0) ||
+        (options->folder != nullptr &&
+         out_folder_prepare_for("dir", options->folder, &fault) != 0)) {
         return command_fail(&fault);
     }
     uint32_t point_runs =
         plan->searches ? SEARCH_RATES_MAX * (plan->repeat + SEARCH_MISSES) : plan->repeat;
     sweep.plan = plan;
     sweep.runs = calloc((size_t)plan->point_count * point_runs, sizeof(*sweep.runs));
-    if (sweep.runs == NULL) {
+    if (sweep.runs == nullptr) {
         fault_set(&fault, FAULT_ENVIRONMENT, "no memory");
         return command_fail(&fault);
     }

@@ -36,7 +36,7 @@ struct sweep_row {
     uint32_t met_count;
     bool is_met;         /* Most runs meet the objective. */
     const char *why;     /* Why the first run that missed it did so. */
-    const char *invalid; /* Of the first run with another fault than overload; NULL: none. */
+    const char *invalid; /* Of the first run with another fault than overload; nullptr: none. */
     bool is_untrusted;   /* The latencies of a valid run include pauses. */
 };
 

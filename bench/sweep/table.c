@@ -70,7 +70,7 @@ static void print_shared(const struct plan *plan, const struct measurement *firs
     } else if (!plan_varies(plan, AXIS_RATE)) {
         printf(", %s/s", plan_value_text(AXIS_RATE, (uint64_t)options->rate_per_s, text));
     }
-    if (input_at(first->config, "burst") != NULL) {
+    if (input_at(first->config, "burst") != nullptr) {
         printf(", bursts of %.0f", input_number(first->config, "burst"));
     }
     printf("%s, %s a run\n", first->is_early ? ", early acknowledgements" : "",
@@ -251,7 +251,7 @@ static void print_floor_notes(const struct sweep *sweep, const char *gap)
     }
 }
 
-/* Why a row is overloaded, if the cause lies outside the system; else NULL. */
+/* Why a row is overloaded, if the cause lies outside the system; else nullptr. */
 static const char *outside_cause(const struct sweep_row *row)
 {
     for (uint32_t i = 0; i < row->run_count; i++) {
@@ -260,7 +260,7 @@ static const char *outside_cause(const struct sweep_row *row)
             return run->invalid;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool is_generator_limited(const struct sweep_row *row)
@@ -279,10 +279,10 @@ static void print_notes(const struct sweep *sweep)
     for (uint32_t i = 0; i < sweep_row_count(sweep); i++) {
         struct sweep_row row = sweep_row(sweep, i);
         is_untrusted |= row.is_untrusted;
-        const char *why = row.invalid != NULL ? row.invalid : outside_cause(&row);
+        const char *why = row.invalid != nullptr ? row.invalid : outside_cause(&row);
         struct plan_label label = plan_label(sweep->plan, &row.runs[0]->point, AXIS_COUNT, false);
-        if (why != NULL) {
-            printf("%s%s%s%s: ", gap, row.invalid != NULL ? "invalid" : "overloaded",
+        if (why != nullptr) {
+            printf("%s%s%s%s: ", gap, row.invalid != nullptr ? "invalid" : "overloaded",
                    label.text[0] != '\0' ? " at " : "", label.text);
             result_print_text(stdout, "", why, "\n");
             gap = "";
@@ -305,7 +305,7 @@ static void print_curves(const struct sweep *sweep)
     const struct plan *plan = sweep->plan;
     for (uint32_t curve = 0; curve < answer_curve_count(plan); curve++) {
         struct answer answer = answer_of(sweep, curve);
-        if (answer.first != NULL) {
+        if (answer.first != nullptr) {
             answer_print(&answer, plan, stdout);
             printf("\n\n");
         }

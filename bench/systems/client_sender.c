@@ -89,7 +89,7 @@ static void send_records(void *context, uint64_t first_number, uint32_t count, u
 {
     struct client_sender *sender = context;
     (void)now_ns;
-    if (sender->run->readers != NULL) {
+    if (sender->run->readers != nullptr) {
         readers_sending(sender->run->readers, &sender->run->load, first_number, count);
     }
 }
@@ -129,7 +129,7 @@ static int report_committed(struct client_sender *sender,
 {
     struct run *run = sender->run;
     struct verify_acks acks = {first->tag, first->offset, count};
-    bool is_checked = run->verifier != NULL || run->readers != NULL;
+    bool is_checked = run->verifier != nullptr || run->readers != nullptr;
     if (is_checked && run->options.size_bytes < RECORD_PAYLOAD_NUMBERED_BYTES &&
         first->sequence != first->tag + 1) {
         return fault_set(
@@ -145,10 +145,10 @@ static int report_committed(struct client_sender *sender,
                          "the cluster acknowledged a record without its offset");
     }
     offset_span_add(&sender->committed, first->offset, count);
-    if (run->readers != NULL) {
+    if (run->readers != nullptr) {
         readers_acked(run->readers, &acks);
     }
-    if (run->verifier != NULL) {
+    if (run->verifier != nullptr) {
         verifier_acked(run->verifier, &acks);
     }
     return 0;
@@ -281,7 +281,7 @@ static int poll_writers(void *context, struct load *load, uint64_t now_ns, struc
 {
     struct client_sender *sender = context;
     struct run *run = sender->run;
-    if (sender->check != NULL && now_ns >= sender->check_ns) {
+    if (sender->check != nullptr && now_ns >= sender->check_ns) {
         sender->check_ns = now_ns + CHECK_NS;
         if (sender->check(run, fault) != 0) {
             return -EIO;
@@ -290,7 +290,7 @@ static int poll_writers(void *context, struct load *load, uint64_t now_ns, struc
     uint32_t appended = append_waiting(sender, now_ns);
     list_due(sender, now_ns);
     int work = poll_listed(sender, now_ns, fault);
-    if (run->verifier != NULL) {
+    if (run->verifier != nullptr) {
         verifier_follow(run->verifier, load);
     }
     return work < 0 ? -EIO : work + (int)appended;
@@ -395,5 +395,5 @@ uint64_t client_sender_print_memory(const struct client_sender *sender)
     fprintf(stderr, "%-58s %14zu\n", "payloads of the next records", sizeof sender->payloads);
     const char *library = sender->writer_count > 1 ? "library, for each writer" : "library";
     bytes += sender->writer_count * print_region(library, thole_memory(sender->writers[0].client));
-    return bytes + (verifier != NULL ? print_region("verifier", verifier_memory(verifier)) : 0);
+    return bytes + (verifier != nullptr ? print_region("verifier", verifier_memory(verifier)) : 0);
 }

@@ -120,7 +120,7 @@ static void node_close(void *context)
         (void)disk_poll(node->disk, done, DISK_QUEUE_MAX);
     }
     (void)disk_close_unless_busy(node->disk);
-    node->disk = NULL;
+    node->disk = nullptr;
 }
 
 /* ---- Opening. ---- */
@@ -237,7 +237,7 @@ static int open_disk(struct cluster_local *cluster, uint32_t number, struct faul
 static int slow_down_disk(struct cluster_node *node, struct fault *fault)
 {
     struct disk_slow_config config = {.below = node->disk, .settings = &node->slow};
-    struct disk *slow = NULL;
+    struct disk *slow = nullptr;
     disk_slow_set(&node->slow, 0, 0, 0);
     int result = disk_slow_open(&slow, &node->mem, &config, fault);
     node->disk = result == 0 ? slow : node->disk;
@@ -389,9 +389,9 @@ void cluster_local_close(struct cluster_local *cluster)
     }
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         struct cluster_node *node = &cluster->nodes[i];
-        if (node->disk != NULL) {
+        if (node->disk != nullptr) {
             disk_close(node->disk);
-            node->disk = NULL;
+            node->disk = nullptr;
         }
         (void)unlink(node->floor_path);
         mem_close(&node->mem);

@@ -121,7 +121,7 @@ int cost_cluster_open(struct cost_cluster *cost,
     ASSERT(cluster->node_count <= VOTERS_MAX);
     cost->cluster = cluster;
     cost->client = client;
-    if (cluster_open(&cost->view, cluster, NULL, fault) != 0) {
+    if (cluster_open(&cost->view, cluster, nullptr, fault) != 0) {
         return fault_errno(fault);
     }
     cost->running = answers_all_nodes(cluster);
@@ -136,7 +136,7 @@ int cost_cluster_open(struct cost_cluster *cost,
 
 void cost_cluster_close(struct cost_cluster *cost)
 {
-    if (cost->view.library != NULL) {
+    if (cost->view.library != nullptr) {
         cluster_close(&cost->view);
     }
 }
@@ -237,7 +237,7 @@ static void say_what_lacks(const struct cost_cluster *cost, uint32_t place, stru
     char offset[UNITS_TEXT_BYTES];
     if (!set_has(cost->running, node->id)) {
         result_lacks(result, "machine and costs of node %u: it did not answer", node->id);
-    } else if (node->absence != NULL) {
+    } else if (node->absence != nullptr) {
         result_lacks(result, "costs of node %u: it stopped or restarted during the run", node->id);
     }
     if (offset_ns > node->clock_error_ns + CLOCKS_AGREE_NS) {

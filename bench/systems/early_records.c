@@ -20,7 +20,7 @@ int early_records_open(struct early_records *records,
     settings->memory_bytes += (uint64_t)WRITER_WINDOW_BYTES_MAX + kept * STATE_BYTES;
     *records = (struct early_records){.capacity = settings->records_max};
     records->due_ns = calloc(records->capacity, sizeof *records->due_ns);
-    if (records->due_ns == NULL) {
+    if (records->due_ns == nullptr) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the client: lower --outstanding");
     }
     return 0;
@@ -60,12 +60,12 @@ void early_records_add(struct early_records *records,
 {
     /* The load has given the record up if it was interrupted. */
     const struct load_range *range = load_find(load, outcome->tag);
-    const uint64_t due_ns = range != NULL ? range->due_ns : now_ns;
+    const uint64_t due_ns = range != nullptr ? range->due_ns : now_ns;
     if (outcome->outcome == THOLE_REPLICATED) {
         ASSERT(records->replicated - records->confirmed < records->capacity);
         records->due_ns[records->replicated++ % records->capacity] = due_ns;
         load->unconfirmed++;
-        load->counts.early += range != NULL;
+        load->counts.early += range != nullptr;
     } else if (outcome->outcome == THOLE_COMMITTED) {
         histogram_record(load->durable, now_ns - due_ns);
     }

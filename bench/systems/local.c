@@ -52,8 +52,8 @@ static struct totals totals_of(struct run *run)
     struct local *local = run->state;
     struct totals sum = {
         .watcher_cpu_ns = cost_thread_ns(run->driver.watcher.thread),
-        .verifier_cpu_ns = run->verifier != NULL ? verifier_cpu_ns(run->verifier)
-                                                 : (struct cost_count){.known = true},
+        .verifier_cpu_ns = run->verifier != nullptr ? verifier_cpu_ns(run->verifier)
+                                                    : (struct cost_count){.known = true},
     };
     for (uint32_t i = 0; i < local->cluster.node_count; i++) {
         struct replica_write_profile one = replica_write_profile(local->cluster.nodes[i].replica);
@@ -210,7 +210,7 @@ static int open_client(struct run *run, struct fault *fault)
         return fault_errno(fault);
     }
     local->stages = mem_alloc(&run->mem, "stages", STAGE_COUNT, sizeof(struct histogram), 64);
-    cost_meter_init(&run->meter, &(pid_t){getpid()}, 1, run->options.memory ? NULL : folder);
+    cost_meter_init(&run->meter, &(pid_t){getpid()}, 1, run->options.memory ? nullptr : folder);
     if (run->options.verbose) {
         print_memory(run);
     }
@@ -339,7 +339,7 @@ static void choose_cpus(const struct options *options,
                         struct poll_loop_config *cluster,
                         struct driver_config *client)
 {
-    int interrupt_cpu = disk != NULL ? disk->interrupt_cpu : -1;
+    int interrupt_cpu = disk != nullptr ? disk->interrupt_cpu : -1;
     int chosen[2];
     uint32_t count = list_cpus(interrupt_cpu, 2, chosen);
     *cluster = (struct poll_loop_config){.cpu = -1, .idle = options->idle, .common_cpu = -1};
@@ -384,12 +384,12 @@ static void remove_folder(void)
 static int create_folder(const struct options *options, struct fault *fault)
 {
     bool created = false;
-    if (options->folder != NULL) {
+    if (options->folder != nullptr) {
         snprintf(folder, sizeof(folder), "%s", options->folder);
         created = mkdir(folder, 0755) == 0 || errno == EEXIST;
     } else {
         snprintf(folder, sizeof(folder), FOLDER_NAME);
-        created = is_temporary = mkdtemp(folder) != NULL;
+        created = is_temporary = mkdtemp(folder) != nullptr;
         (void)atexit(remove_folder); /* DPDK may end the process at its start. */
     }
     if (!created) {
@@ -404,7 +404,7 @@ static int create_folder(const struct options *options, struct fault *fault)
 static int
 parse_slow_disk(const struct options *options, struct slow_disk *slow, struct fault *fault)
 {
-    if (options->slow_disk != NULL &&
+    if (options->slow_disk != nullptr &&
         (!slow_disk_parse(options->slow_disk, slow) || slow->path[0] != '\0')) {
         return fault_set(fault, FAULT_USAGE,
                          "--slow-disk: `%.64s` is not TIME[,share=PERCENT][,seed=N], such as "
@@ -429,8 +429,8 @@ static int start_group(struct run *run, const struct ports_spec *net, struct fau
     }
     result_machine(&run->result.machine, folder);
     spread_groups(options);
-    choose_cpus(options, options->memory ? NULL : &run->result.machine.device, &cluster->placement,
-                &run->placement);
+    choose_cpus(options, options->memory ? nullptr : &run->result.machine.device,
+                &cluster->placement, &run->placement);
     run->placement.common_cpu = cluster->placement.common_cpu;
     run->placement.shares_cpu = cluster->placement.cpu >= 0 && cluster->placement.shares_cpu;
     if (parse_slow_disk(options, &cluster->slow_disk, fault) != 0 ||
@@ -451,7 +451,7 @@ static int start(struct groups *groups, struct fault *fault)
 {
     static struct ports_spec net;
     const struct options *options = groups->options;
-    const char *text = options->net_given != NULL ? options->net_given : "ring";
+    const char *text = options->net_given != nullptr ? options->net_given : "ring";
     if (!ports_spec_parse(text, &net)) {
         return fault_set(fault, FAULT_USAGE, "--net: `%.64s` is none of %s", text, PORTS_FORM);
     }

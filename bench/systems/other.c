@@ -30,7 +30,7 @@ struct target_kind {
 
 struct other {
     const struct target_kind *kind;
-    const char *argument; /* What follows the colon in --target; NULL: no colon. */
+    const char *argument; /* What follows the colon in --target; nullptr: no colon. */
     struct run_folder folder;
     struct ports ports; /* One, to the floor. */
     struct target_sender sender;
@@ -57,14 +57,14 @@ static const struct target_kind *find_kind(const char *text, size_t bytes)
     char name[TARGET_TEXT_BYTES];
     (void)snprintf(typed, sizeof(typed), "%.*s", (int)bytes, text);
     if (!ascii_text(typed, name, sizeof(name))) {
-        return NULL;
+        return nullptr;
     }
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         if (strcasecmp(name, kinds[i].name) == 0) {
             return &kinds[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static int choose_target(struct run *run, struct fault *fault)
@@ -73,12 +73,12 @@ static int choose_target(struct run *run, struct fault *fault)
     const char *text = run->options.target;
     size_t name_bytes = strcspn(text, ":");
     own->kind = find_kind(text, name_bytes);
-    own->argument = text[name_bytes] == ':' ? text + name_bytes + 1 : NULL;
-    if (own->kind == NULL) {
+    own->argument = text[name_bytes] == ':' ? text + name_bytes + 1 : nullptr;
+    if (own->kind == nullptr) {
         return fault_set(fault, FAULT_USAGE, "--target: `%.64s` is unknown; give " KNOWN_SYSTEMS,
                          text);
     }
-    if (own->argument != NULL && own->kind->open != target_open_exec) {
+    if (own->argument != nullptr && own->kind->open != target_open_exec) {
         own->argument += strspn(own->argument, " \t");
         if (own->argument[0] == '\0') {
             return fault_set(fault, FAULT_USAGE,
@@ -246,12 +246,12 @@ static void fill_config(const struct run *run, struct result_config *config)
     struct other *own = run->state;
     const struct target *facts = own->sender.target;
     config->target = own->sender.servers.system;
-    config->target_version = facts->version[0] != '\0' ? facts->version : NULL;
-    config->target_settings = facts->settings[0] != '\0' ? facts->settings : NULL;
+    config->target_version = facts->version[0] != '\0' ? facts->version : nullptr;
+    config->target_settings = facts->settings[0] != '\0' ? facts->settings : nullptr;
     config->nodes = facts->server_count;
     config->is_local = own->kind->open != target_open_exec;
-    config->net = config->is_local ? "tcp" : NULL;
-    config->mtu = config->net != NULL ? ports_loopback_mtu() : 0;
+    config->net = config->is_local ? "tcp" : nullptr;
+    config->mtu = config->net != nullptr ? ports_loopback_mtu() : 0;
     config->client = own->kind->client;
 }
 
@@ -294,7 +294,7 @@ static int start(struct groups *groups, struct fault *fault)
 static void close_target(struct run *run)
 {
     struct other *own = run->state;
-    if (own->sender.target != NULL) {
+    if (own->sender.target != nullptr) {
         own->sender.target->ops->close(own->sender.target);
     }
     run_folder_close(&own->folder);

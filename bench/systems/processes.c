@@ -11,7 +11,7 @@ static struct node_processes nodes;
 
 static int check_options(const struct options *options, struct fault *fault)
 {
-    bool has_other_net = options->net_given != NULL && strcmp(options->net_given, "udp") != 0;
+    bool has_other_net = options->net_given != nullptr && strcmp(options->net_given, "udp") != 0;
     if (has_other_net || options->eal.count > 0) {
         return fault_set(fault, FAULT_USAGE,
                          "%s needs replicas in this process: leave it out, or leave out %s",
@@ -63,7 +63,7 @@ int processes_start(struct groups *groups, const char **path, struct fault *faul
         .log_bytes = run.log_bytes,
         .retention_bytes = run.retention_bytes,
         .idle = run.idle,
-        .cpus = run.cpus.count > 0 ? run.cpus.list : NULL,
+        .cpus = run.cpus.count > 0 ? run.cpus.list : nullptr,
         .interrupted = groups->team.interrupted,
     };
     *path = nodes.path;
@@ -89,7 +89,7 @@ static bool polls_on_one_cpu(long pid)
                 strcmp(text, "thole-core") == 0 &&
                 file_read_value("Cpus_allowed_list", text, sizeof(text), "/proc/%ld/task/%s/status",
                                 pid, threads.name) &&
-                strpbrk(text, ",-") == NULL;
+                strpbrk(text, ",-") == nullptr;
     }
     folder_close(&threads);
     return found;

@@ -105,7 +105,7 @@ static int check_stand_in(const struct run *run, uint32_t number, struct fault *
     const struct options *options = &run->options;
     const struct config_node *node = &own->cluster.nodes[number];
     struct stat status;
-    if (options->floor_namespaces[number] == NULL && !ports_address_is_local(node->address)) {
+    if (options->floor_namespaces[number] == nullptr && !ports_address_is_local(node->address)) {
         return fault_set(fault, FAULT_ENVIRONMENT,
                          "node %u is on another machine (--floor-servers), or in another network "
                          "namespace (--floor-ns)",
@@ -133,7 +133,7 @@ static void fork_floor(struct run *run)
     const struct config *cluster = &own->cluster;
     struct floor_nodes_config config = {
         .floor = floor_config_of(cluster, own->leader),
-        .net = options->floor_net_given ? &options->floor_net : NULL,
+        .net = options->floor_net_given ? &options->floor_net : nullptr,
         .loop = {.idle = options->idle, .common_cpu = run->placement.common_cpu}};
     struct fault fault = {0};
     for (uint32_t i = 0; i < cluster->node_count; i++) {
@@ -358,7 +358,7 @@ static void close_group(struct run *run)
     cost_cluster_close(&own->cost);
     client_sender_close(&own->sender);
     ports_close(&own->ports);
-    if (own->nodes.library != NULL) {
+    if (own->nodes.library != nullptr) {
         cluster_close(&own->nodes);
     }
 }
@@ -462,7 +462,7 @@ static int ask_nodes(struct run *run, const char *path, struct fault *fault)
     if (cluster_keep_voters(&own->cluster, fault) != 0 ||
         config_check_voters(&own->cluster, path, fault) != 0 ||
         check_options(&run->options, &own->cluster, fault) != 0 ||
-        cluster_open(&own->nodes, &own->cluster, NULL, fault) != 0 ||
+        cluster_open(&own->nodes, &own->cluster, nullptr, fault) != 0 ||
         find_leader(run, fault) != 0) {
         return fault_errno(fault);
     }
@@ -489,7 +489,7 @@ static int ask_in_child(struct groups *groups, const char *path, struct fault *f
         struct config voters[GROUPS_MAX];
         uint8_t leaders[GROUPS_MAX];
     } *answers =
-        mmap(NULL, sizeof *answers, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        mmap(nullptr, sizeof *answers, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     ASSERT(answers != MAP_FAILED);
     fault_set(&answers->fault, FAULT_INTERNAL, "the process that asks the nodes has failed");
     pid_t child = fork();
@@ -505,7 +505,7 @@ static int ask_in_child(struct groups *groups, const char *path, struct fault *f
         answers->fault = *fault;
         _exit(0);
     }
-    while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR) {
+    while (child > 0 && waitpid(child, nullptr, 0) < 0 && errno == EINTR) {
     }
     *fault = answers->fault;
     for (uint32_t i = 0; i < groups->count && fault->code == 0; i++) {
@@ -548,7 +548,7 @@ static int prepare_run(struct run *run, const struct nic_spec *spec, struct faul
 static int
 parse_port(const struct options *options, struct client_port_config *port, struct fault *fault)
 {
-    const char *text = options->net_given != NULL ? options->net_given : "udp";
+    const char *text = options->net_given != nullptr ? options->net_given : "udp";
     struct nic_spec *spec = &port->spec;
     bool lacks_address = nic_spec_parse(text, spec) && options->own_ipv4 == 0;
     if (strcmp(text, "ring") == 0) {
@@ -599,7 +599,7 @@ static int connect_groups(struct groups *groups,
 {
     port.owns_queue = true;
     for (port.queue = 0; port.queue < port.queue_count; port.queue++) {
-        struct nic *channel = NULL;
+        struct nic *channel = nullptr;
         if (shared_port_open(&channel, &port, fault) != 0) {
             return fault_errno(fault);
         }
@@ -660,7 +660,7 @@ static int find_groups(struct groups *groups,
     if (forks_first && connect_groups(groups, port, path, fault) != 0) {
         return fault_errno(fault);
     }
-    return groups->options->config_path != NULL
+    return groups->options->config_path != nullptr
                ? check_records(groups, whole, nic_kind_is_link(port.spec.kind), fault)
                : 0;
 }
@@ -669,7 +669,7 @@ static int start(struct groups *groups, struct fault *fault)
 {
     static struct config whole; /* Too large for the stack. */
     const char *path = groups->options->config_path;
-    if ((path == NULL && processes_start(groups, &path, fault) != 0) ||
+    if ((path == nullptr && processes_start(groups, &path, fault) != 0) ||
         config_load(&whole, path, fault) != 0) {
         return fault_errno(fault);
     }

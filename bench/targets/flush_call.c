@@ -49,7 +49,7 @@ static bool has_dsync(pid_t thread, int descriptor)
     char flags[PROC_PATH_BYTES];
     file_read_value("flags:", flags, sizeof(flags), "/proc/%ld/fdinfo/%d", (long)thread,
                     descriptor);
-    return (strtol(flags, NULL, 8) & O_DSYNC) != 0; /* O_SYNC includes the bit of O_DSYNC. */
+    return (strtol(flags, nullptr, 8) & O_DSYNC) != 0; /* O_SYNC includes the bit of O_DSYNC. */
 }
 
 /* `flags` are those of pwritev2(). */
@@ -70,11 +70,11 @@ static enum flush_kind judge_msync(const struct flush_call *call, uint64_t mount
     enum flush_kind kind = FLUSH_NONE;
     file_lines_open(&maps, "/proc/%ld/maps", (long)call->thread);
     while (file_lines_next(&maps)) {
-        char *rest = NULL;
+        char *rest = nullptr;
         uint64_t begin = strtoull(maps.line, &rest, 16);
         uint64_t end = *rest == '-' ? strtoull(rest + 1, &rest, 16) : 0;
         const char *path = strchr(rest, '/');
-        if (begin <= call->arguments[0] && call->arguments[0] < end && path != NULL) {
+        if (begin <= call->arguments[0] && call->arguments[0] < end && path != nullptr) {
             bool shared = rest[strlen(" rw-")] == 's';
             kind = shared ? judge_path(path, false, mount) : FLUSH_NONE;
         }

@@ -32,7 +32,7 @@ static struct flush_thread *find_thread(struct flush_trace *trace, pid_t id)
             return &trace->threads[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool is_thread_of(pid_t id, pid_t process)
@@ -42,7 +42,7 @@ static bool is_thread_of(pid_t id, pid_t process)
     return access(path, F_OK) == 0;
 }
 
-/* Returns NULL if the thread belongs to no server, or if there is no room for it. */
+/* Returns nullptr if the thread belongs to no server, or if there is no room for it. */
 static struct flush_thread *add_thread(struct flush_trace *trace, pid_t id)
 {
     const struct target *target = trace->target;
@@ -52,7 +52,7 @@ static struct flush_thread *add_thread(struct flush_trace *trace, pid_t id)
             return &trace->threads[trace->thread_count++];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- Attaching. ---- */
@@ -61,13 +61,14 @@ static struct flush_thread *add_thread(struct flush_trace *trace, pid_t id)
 static int attach_thread(struct flush_trace *trace, pid_t id, pid_t process)
 {
     uintptr_t options = PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACECLONE;
-    int error = ptrace(PTRACE_SEIZE, id, NULL, (void *)options) == 0 ? 0 : errno;
+    int error = ptrace(PTRACE_SEIZE, id, nullptr, (void *)options) == 0 ? 0 : errno;
     /* This succeeds also for a new thread that the kernel has attached for us. */
-    if (ptrace(PTRACE_INTERRUPT, id, NULL, NULL) != 0) {
+    if (ptrace(PTRACE_INTERRUPT, id, nullptr, nullptr) != 0) {
         return id == process ? error : 0;
     }
-    return add_thread(trace, id) == NULL && trace->thread_count == FLUSH_TRACE_THREADS_MAX ? E2BIG
-                                                                                           : 0;
+    return add_thread(trace, id) == nullptr && trace->thread_count == FLUSH_TRACE_THREADS_MAX
+               ? E2BIG
+               : 0;
 }
 
 /* Attach the threads that the process has now. Returns 0 or errno. */
@@ -76,8 +77,8 @@ static int attach_listed(struct flush_trace *trace, pid_t process)
     struct folder threads;
     int error = -folder_open(&threads, "/proc/%ld/task", (long)process);
     while (error == 0 && folder_next(&threads)) {
-        pid_t id = (pid_t)strtol(threads.name, NULL, 10);
-        if (id > 0 && find_thread(trace, id) == NULL) {
+        pid_t id = (pid_t)strtol(threads.name, nullptr, 10);
+        if (id > 0 && find_thread(trace, id) == nullptr) {
             error = attach_thread(trace, id, process);
         }
     }
@@ -135,8 +136,9 @@ static void examine_call(struct flush_trace *trace, pid_t id)
 {
     struct __ptrace_syscall_info info = {0};
     struct flush_thread *thread = find_thread(trace, id);
-    thread = thread != NULL ? thread : add_thread(trace, id);
-    if (thread == NULL || ptrace(PTRACE_GET_SYSCALL_INFO, id, (void *)sizeof(info), &info) <= 0) {
+    thread = thread != nullptr ? thread : add_thread(trace, id);
+    if (thread == nullptr ||
+        ptrace(PTRACE_GET_SYSCALL_INFO, id, (void *)sizeof(info), &info) <= 0) {
         return;
     }
     if (info.op == PTRACE_SYSCALL_INFO_EXIT && info.exit.is_error == 0) {
@@ -156,14 +158,14 @@ static void resume_thread(struct flush_trace *trace, pid_t id, int status)
     int event = status >> 8;
     int signal_number = status & 0xff;
     if (event == PTRACE_EVENT_STOP && signal_number != SIGTRAP) {
-        (void)ptrace(PTRACE_LISTEN, id, NULL, NULL); /* A signal has stopped the process. */
+        (void)ptrace(PTRACE_LISTEN, id, nullptr, nullptr); /* A signal has stopped the process. */
         return;
     }
     if (signal_number == SYSCALL_STOP) {
         examine_call(trace, id);
     }
     bool is_signal = event == 0 && signal_number != SYSCALL_STOP;
-    (void)ptrace(PTRACE_SYSCALL, id, NULL, (void *)(uintptr_t)(is_signal ? signal_number : 0));
+    (void)ptrace(PTRACE_SYSCALL, id, nullptr, (void *)(uintptr_t)(is_signal ? signal_number : 0));
 }
 
 /* Remove a thread that has ended. Returns false if it was the last one of a server: its parent
@@ -171,13 +173,13 @@ static void resume_thread(struct flush_trace *trace, pid_t id, int status)
 static bool remove_thread(struct flush_trace *trace, pid_t id)
 {
     struct flush_thread *thread = find_thread(trace, id);
-    if (thread != NULL && trace->target->servers[thread->server] == id) {
+    if (thread != nullptr && trace->target->servers[thread->server] == id) {
         return false;
     }
-    if (thread != NULL) {
+    if (thread != nullptr) {
         *thread = trace->threads[--trace->thread_count];
     }
-    (void)waitpid(id, NULL, TRACED_THREADS | WNOHANG);
+    (void)waitpid(id, nullptr, TRACED_THREADS | WNOHANG);
     return true;
 }
 
@@ -214,7 +216,7 @@ static void *tracer_main(void *context)
     atomic_store(&trace->attached, true);
     while (!atomic_load(&trace->stop) && follow_threads(trace)) {
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- The caller's thread. ---- */
@@ -227,7 +229,7 @@ int flush_trace_start(struct flush_trace *trace, const struct target *target, co
     if (trace->mount == 0) {
         return -ENOSYS; /* Linux before 5.8. */
     }
-    int error = pthread_create(&trace->tracer, NULL, tracer_main, trace);
+    int error = pthread_create(&trace->tracer, nullptr, tracer_main, trace);
     if (error != 0) {
         return -error;
     }
@@ -258,7 +260,7 @@ uint32_t flush_trace_close_window(struct flush_trace *trace)
 void flush_trace_stop(struct flush_trace *trace)
 {
     atomic_store(&trace->stop, true);
-    int error = pthread_join(trace->tracer, NULL);
+    int error = pthread_join(trace->tracer, nullptr);
     ASSERT(error == 0);
     /* The kernel releases the threads a little after the join returns. */
     while (is_thread_of(trace->tracer_id, getpid())) {

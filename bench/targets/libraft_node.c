@@ -37,7 +37,7 @@ static int apply(struct raft_fsm *fsm, const struct raft_buffer *entry, void **r
         raft_set_snapshot_trailing(&node->raft, (unsigned)node->entries_since_snapshot);
         raft_set_snapshot_threshold(&node->raft, 1);
     }
-    *result = NULL;
+    *result = nullptr;
     return 0;
 }
 
@@ -46,7 +46,7 @@ static int snapshot(struct raft_fsm *fsm, struct raft_buffer *parts[], unsigned 
     struct libraft_node *node = fsm->data;
     struct raft_buffer *part = raft_malloc(sizeof(*part));
     void *state = raft_malloc(sizeof(node->record_count));
-    if (part == NULL || state == NULL) {
+    if (part == nullptr || state == nullptr) {
         libraft_fail("snapshot", "no memory");
     }
     memcpy(state, &node->record_count, sizeof(node->record_count));
@@ -100,7 +100,7 @@ static int connect_without_delay(struct raft_uv_transport *transport,
     char *member = (char *)transport;
     struct libraft_node *node = (void *)(member - offsetof(struct libraft_node, transport));
     struct connection *connection = malloc(sizeof(*connection));
-    if (connection == NULL) {
+    if (connection == nullptr) {
         return RAFT_NOMEM;
     }
     *connection = (struct connection){.wrapped.data = connection, .request = request};

@@ -51,7 +51,7 @@ static struct {
     uv_timer_t ready_check;
     uv_tcp_t listener;
     uv_prepare_t before_poll;
-    struct entry *open; /* NULL: no request waits. */
+    struct entry *open; /* nullptr: no request waits. */
     uint32_t in_flight_count;
 } server;
 
@@ -64,7 +64,7 @@ static void check(int error, const char *what)
 
 static void *require(void *memory)
 {
-    if (memory == NULL) {
+    if (memory == nullptr) {
         libraft_fail("malloc", "no memory");
     }
     return memory;
@@ -99,7 +99,7 @@ static void answer_entry(struct raft_apply *request, int status, void *result)
     if (status != 0) {
         libraft_fail("an entry was not committed", raft_strerror(status));
     }
-    for (struct reply *reply = entry->first_reply; reply != NULL; reply = reply->next) {
+    for (struct reply *reply = entry->first_reply; reply != nullptr; reply = reply->next) {
         send_reply(reply); /* libuv frees it in a later phase of its loop. */
     }
     server.in_flight_count--;
@@ -111,18 +111,18 @@ static void answer_entry(struct raft_apply *request, int status, void *result)
 static void add_reply(struct entry *entry, struct client *client, struct libraft_message request)
 {
     struct reply *last = entry->last_reply;
-    if (last != NULL && last->client == client &&
+    if (last != nullptr && last->client == client &&
         last->message.first_sequence + last->message.record_count == request.first_sequence) {
         last->message.record_count += request.record_count;
         return;
     }
     entry->last_reply = new_reply(client, request);
-    *(last != NULL ? &last->next : &entry->first_reply) = entry->last_reply;
+    *(last != nullptr ? &last->next : &entry->first_reply) = entry->last_reply;
 }
 
 static void add_request(struct client *client, struct libraft_message request, const void *payloads)
 {
-    if (server.open == NULL) {
+    if (server.open == nullptr) {
         server.open = require(calloc(1, sizeof(*server.open)));
         server.open->body.len = sizeof(server.open->record_count);
     }
@@ -144,13 +144,13 @@ static void propose(uv_prepare_t *before_poll)
 {
     struct entry *entry = server.open;
     (void)before_poll;
-    if (entry == NULL || server.in_flight_count == ENTRIES_IN_FLIGHT_MAX) {
+    if (entry == nullptr || server.in_flight_count == ENTRIES_IN_FLIGHT_MAX) {
         return;
     }
     memcpy(entry->body.base, &entry->record_count, sizeof(entry->record_count));
     memset((uint8_t *)entry->body.base + entry->body.len, 0, ENTRY_ALIGN);
     entry->body.len = (entry->body.len + ENTRY_ALIGN - 1) / ENTRY_ALIGN * ENTRY_ALIGN;
-    server.open = NULL;
+    server.open = nullptr;
     server.in_flight_count++;
     if (raft_apply(&server.node.raft, &entry->request, &entry->body, 1, answer_entry) != 0) {
         libraft_fail("raft_apply", raft_errmsg(&server.node.raft));
@@ -242,7 +242,7 @@ static void listen_if_ready(uv_timer_t *timer)
 
 static uint16_t read_number(const char *text, unsigned long max)
 {
-    char *end = NULL;
+    char *end = nullptr;
     unsigned long number = strtoul(text, &end, 10);
     if (end == text || *end != '\0' || number > max) {
         fail_usage();

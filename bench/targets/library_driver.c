@@ -16,7 +16,7 @@
 
 static struct {
     struct line_start start;
-    struct thole *client; /* NULL: the driver is empty. */
+    struct thole *client; /* nullptr: the driver is empty. */
     uint64_t committed;
     struct line_answers answers;
     struct line_input input;
@@ -51,7 +51,7 @@ static void open_client(const char *path)
         .size = sizeof settings, .config_path = path, .on_completion = complete, .touch_memory = 1};
     struct thole_error error;
     driver.client = thole_client_open(&settings, &error);
-    if (driver.client == NULL) {
+    if (driver.client == nullptr) {
         line_fail("open", error.text);
     }
     check(thole_connect(driver.client, CONNECT_MS), "connect");
@@ -62,7 +62,7 @@ static void serve(const struct line_request *request)
     const size_t bytes = driver.start.record_bytes;
     if (request->is_count) {
         printf("count %" PRIu64 "\n", driver.committed);
-    } else if (driver.client == NULL) {
+    } else if (driver.client == nullptr) {
         acknowledge(request->first_sequence, request->record_count);
     } else {
         for (uint32_t i = 0; i < request->record_count; i++) {
@@ -100,7 +100,7 @@ int main(int argc, char **argv)
             serve(&request);
         }
         line_answers_flush(&driver.answers);
-        if (driver.client != NULL) {
+        if (driver.client != nullptr) {
             poll_until_input();
         }
     }

@@ -47,32 +47,32 @@ struct line_client {
 
 /* ---- Words. ---- */
 
-/* If the line begins with this word, return what follows it and its blanks; otherwise NULL. */
+/* If the line begins with this word, return what follows it and its blanks; otherwise nullptr. */
 static const char *after_word(const char *line, const char *word)
 {
     size_t bytes = strcspn(line, BLANKS);
     if (bytes != strlen(word) || strncasecmp(line, word, bytes) != 0) {
-        return NULL;
+        return nullptr;
     }
     return line + bytes + strspn(line + bytes, BLANKS);
 }
 
-/* The same for a number. `text` may be NULL. */
+/* The same for a number. `text` may be nullptr. */
 static const char *after_number(const char *text, uint64_t *number)
 {
-    if (text == NULL || text[0] < '0' || text[0] > '9') {
-        return NULL;
+    if (text == nullptr || text[0] < '0' || text[0] > '9') {
+        return nullptr;
     }
-    char *end = NULL;
+    char *end = nullptr;
     errno = 0;
     *number = strtoull(text, &end, 10);
-    return errno == 0 ? end + strspn(end, BLANKS) : NULL;
+    return errno == 0 ? end + strspn(end, BLANKS) : nullptr;
 }
 
 static bool parse_number(const char *text, uint64_t *number)
 {
     const char *rest = after_number(text, number);
-    return rest != NULL && rest[0] == '\0';
+    return rest != nullptr && rest[0] == '\0';
 }
 
 /* Results go to terminals and into JSON, so all but printable ASCII becomes `?`. */
@@ -85,7 +85,7 @@ static void copy_text(char out[TARGET_TEXT_BYTES], const char *text, size_t byte
     out[bytes] = '\0';
 }
 
-/* ---- Lines from the program. These return NULL, or what is wrong with the line. ---- */
+/* ---- Lines from the program. These return nullptr, or what is wrong with the line. ---- */
 
 static const char unexpected[] = "is not expected";
 
@@ -103,7 +103,7 @@ static const char *receive_server(struct target *target, uint64_t pid)
         }
     }
     target->servers[target->server_count++] = (pid_t)pid;
-    return NULL;
+    return nullptr;
 }
 
 static const char *receive_greeting(struct line_client *client, const char *line)
@@ -116,18 +116,18 @@ static const char *receive_greeting(struct line_client *client, const char *line
         return receive_server(target, pid);
     }
     if (parse_number(after_word(line, "writers"), &client->writer_count)) {
-        return NULL;
+        return nullptr;
     }
     if (strcasecmp(line, "batches") == 0) {
         client->takes_batches = true;
         line_stream_widen(&client->stream);
-        return NULL;
+        return nullptr;
     }
-    if (settings != NULL) {
+    if (settings != nullptr) {
         copy_text(target->settings, settings, strlen(settings));
-        return NULL;
+        return nullptr;
     }
-    if (name == NULL || name[0] == '\0') {
+    if (name == nullptr || name[0] == '\0') {
         return unexpected;
     }
     size_t name_bytes = strcspn(name, BLANKS);
@@ -135,7 +135,7 @@ static const char *receive_greeting(struct line_client *client, const char *line
     copy_text(target->name, name, name_bytes);
     copy_text(target->version, version, strlen(version));
     client->phase = PHASE_RECORDS;
-    return NULL;
+    return nullptr;
 }
 
 static const char *receive_answer(struct line_client *client, const char *line)
@@ -143,8 +143,8 @@ static const char *receive_answer(struct line_client *client, const char *line)
     uint64_t sequence = 0;
     uint64_t count = 1;
     const char *ok = after_word(line, "ok");
-    const char *rest = after_number(ok != NULL ? ok : after_word(line, "refused"), &sequence);
-    if (rest == NULL || (rest[0] != '\0' && !parse_number(rest, &count))) {
+    const char *rest = after_number(ok != nullptr ? ok : after_word(line, "refused"), &sequence);
+    if (rest == nullptr || (rest[0] != '\0' && !parse_number(rest, &count))) {
         return unexpected;
     }
     if (count == 0 || count > UINT32_MAX) {
@@ -154,14 +154,14 @@ static const char *receive_answer(struct line_client *client, const char *line)
         return "answers a record that is not in flight";
     }
     client->config.answered(client->config.context,
-                            (struct target_range){sequence, (uint32_t)count}, ok != NULL);
-    return NULL;
+                            (struct target_range){sequence, (uint32_t)count}, ok != nullptr);
+    return nullptr;
 }
 
 static const char *receive_count(struct line_client *client, const char *line)
 {
     const char *count = after_word(line, "count");
-    if (count == NULL) {
+    if (count == nullptr) {
         return receive_answer(client, line);
     }
     if (strcasecmp(count, "unknown") == 0) {
@@ -170,7 +170,7 @@ static const char *receive_count(struct line_client *client, const char *line)
         return unexpected;
     }
     client->phase = PHASE_RECORDS;
-    return NULL;
+    return nullptr;
 }
 
 static const char *receive_in_phase(struct line_client *client, const char *line)
@@ -208,17 +208,17 @@ static int receive_line(struct line_client *client, char *raw, size_t bytes, str
 {
     const char *wrong = bytes > LINE_STREAM_LINE_BYTES_MAX ? "has more than 1024 bytes"
                         : strlen(raw) != bytes             ? "contains a NUL byte"
-                                                           : NULL;
+                                                           : nullptr;
     const char *line = trim(raw, bytes);
     const char *error = after_word(line, "error");
     client->line_count++;
-    if (error != NULL) {
+    if (error != nullptr) {
         return fault_set(fault, FAULT_FAILED, "%.64s reports: %.400s", program_name(client), error);
     }
-    if (wrong == NULL && line[0] != '\0' && line[0] != '#') {
+    if (wrong == nullptr && line[0] != '\0' && line[0] != '#') {
         wrong = receive_in_phase(client, line);
     }
-    if (wrong == NULL) {
+    if (wrong == nullptr) {
         return 0;
     }
     char quote[TARGET_TEXT_BYTES];
@@ -255,7 +255,7 @@ static int exchange(struct line_client *client, struct fault *fault)
     struct line_stream *stream = &client->stream;
     size_t bytes = 0;
     line_stream_transfer(stream);
-    for (char *line = line_stream_next(stream, &bytes); line != NULL;
+    for (char *line = line_stream_next(stream, &bytes); line != nullptr;
          line = line_stream_next(stream, &bytes)) {
         if (receive_line(client, line, bytes, fault) != 0) {
             return fault_errno(fault);
@@ -272,7 +272,7 @@ static void queue_line(struct line_client *client, const char *line)
 {
     size_t bytes = strlen(line);
     char *room = line_stream_reserve(&client->stream, bytes + 1);
-    if (room == NULL) {
+    if (room == nullptr) {
         client->overrun = true;
         return;
     }
@@ -328,7 +328,7 @@ static int start(struct line_client *client, const char *const *argv, struct fau
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot connect to %.128s: %s", argv[0],
                          strerror(-result));
     }
-    if (strpbrk(config->folder, "\r\n") != NULL) {
+    if (strpbrk(config->folder, "\r\n") != nullptr) {
         return fault_set(fault, FAULT_USAGE,
                          "the folder's name has a line break: give another --dir");
     }
@@ -364,7 +364,7 @@ queue_batch(struct line_client *client, struct target_range batch, const uint8_t
 {
     size_t bytes = (size_t)batch.count * client->config.record_bytes;
     char *line = line_stream_reserve(&client->stream, APPEND_HEAD_BYTES + bytes);
-    if (line == NULL) {
+    if (line == nullptr) {
         client->overrun = true;
         return;
     }
@@ -378,7 +378,7 @@ static void queue_append(struct line_client *client, uint64_t sequence, const ui
 {
     static const char digits[] = "0123456789abcdef";
     char *line = line_stream_reserve(&client->stream, append_bytes(&client->config));
-    if (line == NULL) {
+    if (line == nullptr) {
         client->overrun = true;
         return;
     }
@@ -443,7 +443,7 @@ int line_client_open(struct target **target,
     static const struct target_ops ops = {line_client_send, line_client_poll, line_client_count,
                                           line_client_close};
     struct line_client *client = calloc(1, sizeof(*client));
-    if (client == NULL) {
+    if (client == nullptr) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory");
     }
     *target = &client->target;

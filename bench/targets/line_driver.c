@@ -17,7 +17,7 @@ bool line_read_start(struct line_start *start)
 {
     static char line[PATH_MAX];
     char *rest = line + strlen(START);
-    if (fgets(line, sizeof(line), stdin) == NULL || strncmp(line, START, strlen(START)) != 0) {
+    if (fgets(line, sizeof(line), stdin) == nullptr || strncmp(line, START, strlen(START)) != 0) {
         return false;
     }
     unsigned long node_count = strtoul(rest, &rest, 10);
@@ -26,9 +26,9 @@ bool line_read_start(struct line_start *start)
     const char *durability = strtok_r(rest, " ", &rest);
     *start = (struct line_start){
         (uint32_t)node_count, (uint32_t)record_bytes, (uint32_t)outstanding_max,
-        durability != NULL && strcmp(durability, "dsync") == 0, strtok_r(NULL, "\n", &rest)};
+        durability != nullptr && strcmp(durability, "dsync") == 0, strtok_r(nullptr, "\n", &rest)};
     return node_count >= 1 && node_count <= VOTERS_MAX && record_bytes <= RECORD_BYTES_MAX &&
-           start->folder != NULL;
+           start->folder != nullptr;
 }
 
 /* ---- Requests. ---- */
@@ -56,12 +56,12 @@ bool line_input_next(struct line_input *input, uint32_t record_bytes, struct lin
 {
     char *line = input->bytes + input->head;
     const char *line_end = memchr(line, '\n', input->tail - input->head);
-    if (line_end == NULL) {
+    if (line_end == nullptr) {
         return false;
     }
     *request = (struct line_request){.is_count = strncmp(line, COUNT, strlen(COUNT)) == 0,
                                      .records = line_end + 1};
-    char *rest = NULL;
+    char *rest = nullptr;
     if (strncmp(line, BATCH, strlen(BATCH)) == 0) {
         request->first_sequence = strtoull(line + strlen(BATCH), &rest, 10);
         request->record_count = (uint32_t)strtoul(rest, &rest, 10);

@@ -46,7 +46,7 @@ int line_stream_open(struct line_stream *stream, size_t waiting_bytes)
     struct epoll_event readable = {.events = EPOLLIN};
     stream->queue = malloc(stream->queue_bytes);
     stream->events = epoll_create1(EPOLL_CLOEXEC);
-    bool opened = stream->queue != NULL && stream->events >= 0 &&
+    bool opened = stream->queue != nullptr && stream->events >= 0 &&
                   open_pipe(&stream->input, &stream->program_output) &&
                   open_pipe(&stream->program_input, &stream->output) &&
                   fcntl(stream->input, F_SETFL, O_NONBLOCK) == 0 &&
@@ -78,7 +78,7 @@ void line_stream_close(struct line_stream *stream)
     close_descriptor(&stream->input);
     close_descriptor(&stream->events);
     free(stream->queue);
-    stream->queue = NULL;
+    stream->queue = nullptr;
 }
 
 /* ---- Output. ---- */
@@ -87,7 +87,7 @@ char *line_stream_reserve(struct line_stream *stream, size_t bytes)
 {
     size_t waiting_bytes = stream->queue_tail - stream->queue_head;
     if (waiting_bytes + bytes > stream->queue_bytes / QUEUE_FACTOR) {
-        return NULL;
+        return nullptr;
     }
     if (waiting_bytes == 0 || stream->queue_tail + bytes > stream->queue_bytes) {
         memmove(stream->queue, stream->queue + stream->queue_head, waiting_bytes);
@@ -150,11 +150,11 @@ char *line_stream_next(struct line_stream *stream, size_t *bytes)
     size_t available = stream->received_tail - stream->received_head;
     const char *end = memchr(line, '\n', available);
     bool too_long = available > LINE_STREAM_LINE_BYTES_MAX + 1; /* A CR may follow a full line. */
-    if (available == 0 || (end == NULL && !too_long && !stream->input_ended)) {
-        return NULL;
+    if (available == 0 || (end == nullptr && !too_long && !stream->input_ended)) {
+        return nullptr;
     }
-    *bytes = end != NULL ? (size_t)(end - line) : available;
-    stream->received_head += *bytes + (end != NULL);
+    *bytes = end != nullptr ? (size_t)(end - line) : available;
+    stream->received_head += *bytes + (end != nullptr);
     if (*bytes > 0 && line[*bytes - 1] == '\r') {
         --*bytes;
     }

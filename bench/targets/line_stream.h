@@ -40,17 +40,17 @@ void line_stream_hand_over(struct line_stream *stream);
 /* Let the pipe to the program hold several batches, as far as the kernel allows that. */
 void line_stream_widen(struct line_stream *stream);
 
-/* Return where the caller may put `bytes` of output, or NULL if that would exceed `waiting_bytes`.
- * line_stream_queue() then queues as many of them as were used. */
+/* Return where the caller may put `bytes` of output, or nullptr if that would exceed
+ * `waiting_bytes`. line_stream_queue() then queues as many of them as were used. */
 char *line_stream_reserve(struct line_stream *stream, size_t bytes);
 void line_stream_queue(struct line_stream *stream, size_t bytes);
 
 /* Write once, and read once. The caller has taken all lines of the last call. */
 void line_stream_transfer(struct line_stream *stream);
 
-/* Return the next line without its LF or CRLF and with a NUL after it, or NULL if none is complete.
- * It is valid until the next transfer. A line above the limit is returned without waiting for its
- * end: the caller sees that by `*bytes`. */
+/* Return the next line without its LF or CRLF and with a NUL after it, or nullptr if none is
+ * complete. It is valid until the next transfer. A line above the limit is returned without waiting
+ * for its end: the caller sees that by `*bytes`. */
 char *line_stream_next(struct line_stream *stream, size_t *bytes);
 
 /* Let the program see the end of its input. Output that waits is dropped. */

@@ -11,7 +11,7 @@ int target_open_exec(struct target **target,
                      const struct target_config *config,
                      struct fault *fault)
 {
-    const char *command = config->argument != NULL ? config->argument : "";
+    const char *command = config->argument != nullptr ? config->argument : "";
     wordexp_t words = {0};
     if (config->storage == TARGET_EARLY) {
         return fault_set(fault, FAULT_USAGE,

@@ -40,8 +40,8 @@ can_be_durable(struct proof *proof, enum target_storage storage, const struct di
     if (storage != TARGET_DURABLE) {
         deny(proof, "%s, a crash loses acknowledged records",
              storage == TARGET_EARLY ? "ack early" : "durability memory");
-    } else if (strstr(device->filesystem, "tmpfs") != NULL ||
-               strstr(device->filesystem, "ramfs") != NULL) {
+    } else if (strstr(device->filesystem, "tmpfs") != nullptr ||
+               strstr(device->filesystem, "ramfs") != nullptr) {
         deny(proof, "the folder is on %.32s, which is memory; name one on a disk with --dir",
              device->filesystem);
     } else if (durability->ignores_fua) {
@@ -125,7 +125,7 @@ int proof_run(struct target_sender *sender, struct result *result, struct fault 
     result->durability_proof = json_pack(
         "{s:b, s:i, s:i, s:i, s:o, s:s?}", "proved", proved, "records", (int)proof->record_count,
         "records_flushed", (int)proof->flushed_count, "quorum", (int)proof->quorum, "flushes",
-        flushes, "why_not", proved ? NULL : proof->why_not);
+        flushes, "why_not", proved ? nullptr : proof->why_not);
     if (proved) {
         (void)snprintf(result->durability_text, sizeof(result->durability_text),
                        "a quorum (%u of %u) flushed each of %u records before its acknowledgement",

@@ -41,7 +41,7 @@ static inline const char *target_storage_flag(enum target_storage storage)
 struct target_config {
     const char *system;   /* The name of its kind. */
     const char *folder;   /* For the servers' data and messages. It exists and is empty. */
-    const char *argument; /* What follows the name and a colon in --target; NULL: nothing. */
+    const char *argument; /* What follows the name and a colon in --target; nullptr: nothing. */
     uint32_t node_count;
     uint32_t record_bytes;
     uint32_t outstanding_max; /* Records in flight at once. */

@@ -42,7 +42,7 @@ static void receive_late(struct target_sender *sender, uint64_t sequence, bool a
     }
     sender->given_up--;
     sender->acked += acknowledged;
-    if (sender->load != NULL) {
+    if (sender->load != nullptr) {
         sender->load->counts.late++;
     }
 }
@@ -52,8 +52,9 @@ static uint32_t
 receive_first(struct target_sender *sender, struct target_range range, bool acknowledged)
 {
     const uint64_t first = range.first_sequence;
-    uint32_t count = sender->load != NULL ? load_count_open(sender->load, first, range.count)
-                                          : sender->outstanding == 1 && first == sender->sent - 1;
+    uint32_t count = sender->load != nullptr
+                         ? load_count_open(sender->load, first, range.count)
+                         : sender->outstanding == 1 && first == sender->sent - 1;
     if (count == 0) {
         receive_late(sender, first, acknowledged);
         return 1;
@@ -62,7 +63,7 @@ receive_first(struct target_sender *sender, struct target_range range, bool ackn
     sender->answered_end = max_u64(first + count, sender->answered_end);
     sender->outstanding -= count;
     sender->acked += acknowledged ? count : 0;
-    if (sender->load != NULL) {
+    if (sender->load != nullptr) {
         load_answered(sender->load, first, count, acknowledged ? WIRE_OK : WIRE_BUSY,
                       sender->answered_ns);
     }
@@ -127,7 +128,7 @@ static int poll_target(void *context, struct load *load, uint64_t now_ns, struct
                          sender->servers.system, sender->stray_sequence,
                          sender->stray_sequence < sender->sent ? " twice" : ", which was not sent");
     }
-    if (count == 0 && load != NULL && sender->may_lose) {
+    if (count == 0 && load != nullptr && sender->may_lose) {
         give_up_lost(sender, load, now_ns);
     }
     return count == 0 && check_silence(sender, now_ns, fault) != 0 ? -EIO : count;
@@ -159,7 +160,7 @@ int target_sender_one(struct target_sender *sender, bool *acknowledged, struct f
     uint64_t acked = sender->acked;
     send_records(sender, sender->sent, 1, clock_now_ns());
     while (sender->outstanding > 0 && *sender->config.interrupted == 0) {
-        if (poll_target(sender, NULL, clock_now_ns(), fault) < 0) {
+        if (poll_target(sender, nullptr, clock_now_ns(), fault) < 0) {
             return fault_errno(fault);
         }
         if (sender->outstanding > 0) {

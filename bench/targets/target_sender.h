@@ -17,11 +17,11 @@ struct target_sender {
     uint64_t payload_seed;
     bool may_lose; /* The target keeps nothing for a record, so the sender can give one up. */
 
-    struct target *target; /* NULL: there is none to close. */
+    struct target *target; /* nullptr: there is none to close. */
     struct servers servers;
     int answer_count; /* Of the last poll. */
     uint8_t payloads[TARGET_BATCH_BYTES_MAX];
-    struct load *load; /* That gets the answers; NULL: they are to target_sender_one(). */
+    struct load *load; /* That gets the answers; nullptr: they are to target_sender_one(). */
     uint64_t sent;     /* Since the start, as the next: also in the warm-up and one at a time. */
     uint64_t acked;
     uint32_t outstanding;

@@ -58,7 +58,7 @@ static bool add_process(struct tcp_sample *sample, pid_t pid)
             !S_ISSOCK(status.st_mode) || find_socket(sample, status.st_ino) < sample->count) {
             continue;
         }
-        int copy = (int)syscall(SYS_pidfd_getfd, process, strtol(folder.name, NULL, 10), 0);
+        int copy = (int)syscall(SYS_pidfd_getfd, process, strtol(folder.name, nullptr, 10), 0);
         complete = copy >= 0 && add_socket(sample, copy, status.st_ino, pid != getpid());
         if (copy >= 0) {
             (void)close(copy);

@@ -59,7 +59,7 @@ int log_file_open(struct log_file *file,
     file->page = mem_alloc(mem, "log file: one page", 1, PAGE_BYTES, PAGE_BYTES);
     int result = open_disk(&file->log.disk, mem, owner->path, fault);
     if (result != 0) {
-        file->log.disk = NULL;
+        file->log.disk = nullptr;
         return result;
     }
     struct superblock_set set;
@@ -83,7 +83,7 @@ int log_file_open(struct log_file *file,
 
 bool log_file_reload(struct log_file *file)
 {
-    ASSERT(file->log.disk != NULL);
+    ASSERT(file->log.disk != nullptr);
     struct superblock_set set;
     struct fault fault;
     if (load_superblock(file, &set, &fault) != 0 || set.newest.store != file->log.store) {
@@ -140,7 +140,7 @@ nearest_start(const struct log_file *file, struct scan *scan, uint64_t index)
 
 bool log_file_find(struct log_file *file, uint8_t *buffer, uint64_t index, struct log_start *after)
 {
-    ASSERT(file->log.disk != NULL);
+    ASSERT(file->log.disk != nullptr);
     if (index < file->log.from.last.index) {
         return false;
     }
@@ -152,7 +152,7 @@ bool log_file_find(struct log_file *file, uint8_t *buffer, uint64_t index, struc
     log.chunk_bytes = RECOVER_BUFFER_BYTES;
     scan_init(&scan, &log, buffer, after->position, after->last);
     while (scan.last.index < index) {
-        const uint8_t *entry = NULL;
+        const uint8_t *entry = nullptr;
         if (scan_next(&scan, &entry) != SCAN_ENTRY) {
             return false;
         }
@@ -166,8 +166,8 @@ bool log_file_find(struct log_file *file, uint8_t *buffer, uint64_t index, struc
 
 void log_file_close(struct log_file *file)
 {
-    if (file->log.disk != NULL) {
+    if (file->log.disk != nullptr) {
         (void)disk_close_unless_busy(file->log.disk);
-        file->log.disk = NULL;
+        file->log.disk = nullptr;
     }
 }

@@ -19,8 +19,9 @@ struct log_file_owner {
 };
 
 struct log_file {
-    struct verify_log log; /* `disk` NULL: not open. `from` is the start in the last superblock. */
-    uint8_t *page;         /* For superblocks. */
+    struct verify_log
+        log;       /* `disk` nullptr: not open. `from` is the start in the last superblock. */
+    uint8_t *page; /* For superblocks. */
     uint64_t cluster;
 };
 

@@ -35,7 +35,7 @@ own_records_session(const struct own_records *own, uint32_t writer, char name[SE
 {
     (void)snprintf(name, SESSION_NAME_MAX + 1, PREFIX "%" PRIx64 ":%08" PRIx32 ":%u",
                    own->base_offset, own->run, (uint16_t)writer);
-    return own->has_only_own ? name : NULL;
+    return own->has_only_own ? name : nullptr;
 }
 
 static void add_session(struct census *census, const struct wire_session *session)
@@ -47,7 +47,7 @@ static void add_session(struct census *census, const struct wire_session *sessio
     memcpy(name, session->name, session->name_bytes);
     own.base_offset = strtoull(rest, &rest, 16);
     own.run = (uint32_t)strtoul(rest + (*rest == ':'), &rest, 16);
-    uint32_t writer = (uint32_t)strtoul(rest + (*rest == ':'), NULL, 10);
+    uint32_t writer = (uint32_t)strtoul(rest + (*rest == ':'), nullptr, 10);
     if (strcmp(name, own_records_session(&own, writer, expected)) == 0 &&
         census->count < SESSIONS_MAX) {
         census->list[census->count++] =
@@ -167,7 +167,7 @@ int own_records_check(const struct config *cluster,
             continue;
         }
         config_group(cluster, group, &one);
-        if (cluster_open(&census.view, &one, NULL, fault) != 0) {
+        if (cluster_open(&census.view, &one, nullptr, fault) != 0) {
             return fault_errno(fault);
         }
         (void)examine(&census, group, &found[group], is_forced ? &ignored : fault);

@@ -32,7 +32,7 @@ MUST_USE int own_records_check(const struct config *cluster,
                                struct own_records found[GROUPS_MAX],
                                struct fault *fault);
 
-/* Write the name of a writer's session and return it, or return NULL. */
+/* Write the name of a writer's session and return it, or return nullptr. */
 const char *own_records_session(const struct own_records *own,
                                 uint32_t writer,
                                 char name[SESSION_NAME_MAX + 1]);

@@ -153,7 +153,7 @@ static void *thread_main(void *context)
             break;
         case ORDER_STOP:
             verify_logs_close(&verifier->logs);
-            return NULL;
+            return nullptr;
         }
         (void)sem_post(&verifier->done);
         if (order == ORDER_WATCH) {
@@ -182,16 +182,16 @@ int verifier_open(struct verifier **out,
                      runs_max * sizeof(struct verify_acks) + PAGE_BYTES;
     struct verifier *verifier = aligned_alloc(alignof(struct verifier), sizeof(*verifier));
     *out = verifier;
-    if (verifier != NULL) {
+    if (verifier != nullptr) {
         *verifier = (struct verifier){.config = *config};
     }
-    if (verifier == NULL || mem_open(&verifier->mem, bytes) != 0) {
+    if (verifier == nullptr || mem_open(&verifier->mem, bytes) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the verifier");
     }
     ring_init(&verifier->ring, &verifier->mem, runs_max, sizeof(struct verify_acks));
     verifier->started = sem_init(&verifier->ordered, 0, 0) == 0 &&
                         sem_init(&verifier->done, 0, 0) == 0 &&
-                        pthread_create(&verifier->thread, NULL, thread_main, verifier) == 0;
+                        pthread_create(&verifier->thread, nullptr, thread_main, verifier) == 0;
     if (!verifier->started) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot make a thread for the verifier");
     }
@@ -243,7 +243,7 @@ void verifier_follow(struct verifier *verifier, const struct load *load)
         verifier->ticket_sequence = load->next_sequence;
     }
     const struct load_range *oldest = load_oldest(load);
-    if (oldest == NULL || oldest->sequence >= verifier->ticket_sequence) {
+    if (oldest == nullptr || oldest->sequence >= verifier->ticket_sequence) {
         flush_acks(verifier);
         atomic_store_explicit(&verifier->granted_ticket, ticket, memory_order_release);
     }
@@ -275,12 +275,12 @@ void verifier_finish(struct verifier *verifier, struct result *result)
 
 void verifier_close(struct verifier *verifier)
 {
-    if (verifier == NULL) {
+    if (verifier == nullptr) {
         return;
     }
     if (verifier->started) {
         give_order(verifier, ORDER_STOP);
-        int result = pthread_join(verifier->thread, NULL);
+        int result = pthread_join(verifier->thread, nullptr);
         ASSERT(result == 0);
     }
     mem_close(&verifier->mem);

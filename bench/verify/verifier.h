@@ -39,7 +39,7 @@ const struct mem *verifier_memory(const struct verifier *verifier);
 /* Fill in what was verified. It lives until verifier_close(). */
 void verifier_finish(struct verifier *verifier, struct result *result);
 
-/* `verifier` may be NULL. */
+/* `verifier` may be nullptr. */
 void verifier_close(struct verifier *verifier);
 
 #endif

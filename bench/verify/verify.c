@@ -48,7 +48,7 @@ void verify_init(struct verify *verify,
                  const struct verify_log *logs)
 {
     ASSERT(config->node_count > 0);
-    ASSERT(config->node_count <= (logs != NULL ? VOTERS_MAX : 1));
+    ASSERT(config->node_count <= (logs != nullptr ? VOTERS_MAX : 1));
     ASSERT(config->record_bytes <= LARGE_RECORD_BYTES_MAX);
     *verify = (struct verify){.config = *config, .runs_max = verify_runs_max(config)};
     verify->runs = mem_alloc(mem, "verify: runs of acknowledgements", verify->runs_max,
@@ -60,7 +60,7 @@ void verify_init(struct verify *verify,
         node->seen = mem_alloc(mem, "verify: sequences seen", 1, VERIFY_WINDOW / 8, 64);
         node->newest_of_writers =
             mem_alloc(mem, "verify: writers", LOAD_WRITERS_MAX, sizeof(uint64_t), 64);
-        if (logs != NULL) {
+        if (logs != nullptr) {
             uint8_t *buffer =
                 mem_alloc(mem, "verify: read buffer", 1, RECOVER_BUFFER_BYTES, PAGE_BYTES);
             struct scan_log log = verify_scan_log(&logs[i], config->cluster);
@@ -213,7 +213,7 @@ static void check_acknowledged(struct verify *verify, uint32_t number, uint64_t 
 
 static bool is_ours(struct verify *verify, uint64_t id, const uint8_t *payload, uint32_t bytes)
 {
-    if (payload == NULL || bytes != verify->config.record_bytes) {
+    if (payload == nullptr || bytes != verify->config.record_bytes) {
         return false;
     }
     record_payload_fill(verify->config.payload_seed, id, verify->expected, bytes);
@@ -228,7 +228,7 @@ static void check_record(struct verify *verify,
                          uint32_t bytes)
 {
     struct verify_node *node = &verify->nodes[number];
-    uint64_t id = payload != NULL ? record_payload_id(session_sequence, payload, bytes) : 0;
+    uint64_t id = payload != nullptr ? record_payload_id(session_sequence, payload, bytes) : 0;
     bool ours = is_ours(verify, id, payload, bytes);
     if (!ours && !verify->config.shared) {
         node->found.damaged++;
@@ -261,11 +261,11 @@ static void check_entry(struct verify *verify, uint32_t number, const uint8_t *e
     /* The scan may have begun within a batch of another writer. */
     uint32_t unread_count = record_scan_enter(node->records, entry) ? 0 : portion_of(entry)->count;
     for (uint32_t i = 0; i < unread_count; i++) {
-        check_record(verify, number, 0, NULL, 0);
+        check_record(verify, number, 0, nullptr, 0);
     }
     struct record_header record;
     const uint8_t *payload;
-    while ((payload = record_scan_next(node->records, &record)) != NULL) {
+    while ((payload = record_scan_next(node->records, &record)) != nullptr) {
         check_record(verify, number, record.sequence, payload, record.bytes);
     }
 }
@@ -333,7 +333,7 @@ bool verify_advance(struct verify *verify, uint32_t node_number, uint64_t end_in
     node->scan.log.limit = begin + node->scan.log.geometry.ring_bytes;
     node->scan.buffer_bytes = 0; /* It may hold old pages from behind the former end of the log. */
     while (found && node->scan.last.index < end_index) {
-        const uint8_t *entry = NULL;
+        const uint8_t *entry = nullptr;
         found = scan_next(&node->scan, &entry) == SCAN_ENTRY;
         if (found) {
             check_entry(verify, node_number, entry);
@@ -351,7 +351,7 @@ void verify_skip(struct verify *verify, uint32_t node_number, const struct log_s
     ASSERT(start->offset >= node->next_offset);
     node->next_offset = start->offset;
     node->skipped_offset = start->offset;
-    if (node->scan.buffer != NULL) {
+    if (node->scan.buffer != nullptr) {
         struct scan_log log = node->scan.log;
         scan_init(&node->scan, &log, node->scan.buffer, start->position, start->last);
     }
@@ -407,7 +407,7 @@ struct verify_result verify_finish(struct verify *verify)
         result->records = max_u64(result->records, node->found.records);
         result->foreign = max_u64(result->foreign, node->found.foreign);
         result->bytes_read += node->found.bytes_read;
-        if (result->why == NULL && node->why[0] != '\0') {
+        if (result->why == nullptr && node->why[0] != '\0') {
             result->why = node->why;
         }
     }

@@ -101,7 +101,7 @@ uint64_t verify_memory_bytes(const struct verify_config *config);
 /* Describe a log that its node is writing, for a scan from log->from on. */
 struct scan_log verify_scan_log(const struct verify_log *log, uint64_t cluster);
 
-/* Prepare to read the logs, or with `logs` NULL and one node, for verify_record(). */
+/* Prepare to read the logs, or with `logs` nullptr and one node, for verify_record(). */
 void verify_init(struct verify *verify,
                  struct mem *mem,
                  const struct verify_config *config,

@@ -130,7 +130,7 @@ static int open_reads(struct verify_logs *logs, struct mem *mem, struct fault *f
     verify.node_count = 1;
     logs->reads_back = true;
     logs->kept_bytes = config->retention_bytes > 0 ? config->retention_bytes : UINT64_MAX;
-    verify_init(&logs->verify, mem, &verify, NULL);
+    verify_init(&logs->verify, mem, &verify, nullptr);
     if (log_client_open(&logs->client, &client, fault) != 0) {
         return fault_errno(fault);
     }
@@ -154,7 +154,7 @@ int verify_logs_open(struct verify_logs *logs,
         if (open_file(logs, mem, i, &files[logs->file_count], &reason) == 0) {
             continue;
         }
-        if (config->cluster == NULL) {
+        if (config->cluster == nullptr) {
             *fault = reason;
             return fault_errno(fault);
         }
@@ -198,7 +198,7 @@ static bool read_file(struct verify_logs *logs, uint32_t number, uint64_t end_in
 static void drop_file(struct verify_logs *logs, uint32_t number, const struct node_answer *answer)
 {
     const struct scan *scan = &logs->verify.nodes[number].scan;
-    const char *why = scan->why != NULL ? scan->why : "it ends too early";
+    const char *why = scan->why != nullptr ? scan->why : "it ends too early";
     (void)snprintf(logs->why, sizeof(logs->why), "the log of node %u: %.100s",
                    logs->config->nodes[logs->nodes[number]].id,
                    answer->reachable ? why : "its node does not answer");

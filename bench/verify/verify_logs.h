@@ -25,8 +25,9 @@ struct verify_logs_config {
         uint8_t id;
         char path[PATH_MAX]; /* Of its log file; empty: it has none on this machine. */
     } nodes[VOTERS_MAX];
-    uint64_t retention_bytes;     /* 0: the nodes do not trim on their own. */
-    const struct config *cluster; /* The caller's, to read records back; NULL: only files count. */
+    uint64_t retention_bytes; /* 0: the nodes do not trim on their own. */
+    const struct config
+        *cluster; /* The caller's, to read records back; nullptr: only files count. */
     uint8_t leader;
     /* Get `reachable`, the indexes and end_offset of each node, in the order of `nodes`. */
     void (*status)(void *context, uint64_t timeout_ns, struct node_answer answers[NODES_MAX]);

@@ -22,7 +22,7 @@ const struct flag *flags_find(const struct flags *flags, const char *name)
             return &flags->list[i - 1];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void flags_remove(struct flags *flags, const char *name)
@@ -64,7 +64,7 @@ int flags_refuse(const struct flags *flags,
     option_refuse(fault, "%s", text);
     for (const struct flag *flag = flags->list; flag < flags->list + flags->count; flag++) {
         const char *name = flag->row->name;
-        bool is_meant = strcmp(name, one) == 0 || (other != NULL && strcmp(name, other) == 0);
+        bool is_meant = strcmp(name, one) == 0 || (other != nullptr && strcmp(name, other) == 0);
         if (is_meant && flag->line != 0) {
             option_refuse(fault, "%s (%.200s:%u sets %s)", fault->text, flags->workload, flag->line,
                           name);

@@ -13,12 +13,12 @@
 /* The texts live until the process ends. */
 struct flag {
     const struct option_row *row; /* It describes the command's struct, or its first member. */
-    const char *value;            /* NULL: the flag takes none. */
+    const char *value;            /* nullptr: the flag takes none. */
     uint32_t line;                /* In the workload; 0: the flag is from the command line. */
 };
 
 struct flags {
-    const char *workload; /* As typed; NULL: none. */
+    const char *workload; /* As typed; nullptr: none. */
     uint32_t count;
     struct flag list[FLAGS_MAX];
 };
@@ -26,7 +26,7 @@ struct flags {
 /* Append a flag. Returns 0, or -EINVAL if the list is full. */
 MUST_USE int flags_add(struct flags *flags, struct flag flag, struct fault *fault);
 
-/* Return the last flag of this name, or NULL. */
+/* Return the last flag of this name, or nullptr. */
 const struct flag *flags_find(const struct flags *flags, const char *name);
 
 /* Remove every flag of this name. */
@@ -39,8 +39,8 @@ MUST_USE int flag_apply(struct flag flag, void *arguments, struct fault *fault);
  * and changes nothing. Returns 0 or -errno. */
 int flags_locate(const struct flags *flags, uint32_t line, struct fault *fault);
 
-/* Refuse the combination of the flags `one` and `other`, which may be NULL. The message also names
- * the line of each that is from the workload. Returns -EINVAL. */
+/* Refuse the combination of the flags `one` and `other`, which may be nullptr. The message also
+ * names the line of each that is from the workload. Returns -EINVAL. */
 int flags_refuse(const struct flags *flags,
                  const char *one,
                  const char *other,

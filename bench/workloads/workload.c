@@ -62,9 +62,9 @@ static int load_file(const char *path, struct config_slice *text, struct fault *
 {
     static char bytes[WORKLOAD_BYTES_MAX + 1];
     FILE *file = fopen(path, "rb");
-    size_t count = file != NULL ? fread(bytes, 1, sizeof(bytes), file) : 0;
-    int error = file == NULL || ferror(file) != 0 ? errno : 0;
-    if (file != NULL) {
+    size_t count = file != nullptr ? fread(bytes, 1, sizeof(bytes), file) : 0;
+    int error = file == nullptr || ferror(file) != 0 ? errno : 0;
+    if (file != nullptr) {
         (void)fclose(file);
     }
     if (error != 0) {
@@ -78,7 +78,7 @@ static int load_file(const char *path, struct config_slice *text, struct fault *
     }
     *text = (struct config_slice){bytes, (uint32_t)count};
     const char *encoding = config_text_encoding(text->text, text->bytes);
-    if (encoding != NULL) {
+    if (encoding != nullptr) {
         return option_refuse(fault,
                              "%.200s: the file is %s: save it as UTF-8, or convert it with `iconv "
                              "-f %s -t UTF-8`",
@@ -92,8 +92,8 @@ static int load_text(const char *workload, struct config_slice *text, struct fau
     const unsigned char *shipped = option_is_word(workload, "latency")      ? workload_latency
                                    : option_is_word(workload, "steady")     ? workload_steady
                                    : option_is_word(workload, "throughput") ? workload_throughput
-                                                                            : NULL;
-    if (shipped == NULL) {
+                                                                            : nullptr;
+    if (shipped == nullptr) {
         return load_file(workload, text, fault);
     }
     *text = (struct config_slice){(const char *)shipped, (uint32_t)strlen((const char *)shipped)};
@@ -125,12 +125,12 @@ static const struct option_row *find_option(const struct reader *reader, struct 
     name = skip(name, '-');
     for (uint32_t i = 0; i < reader->options.count; i++) {
         const struct option_row *row = reader->options.entries[i].row;
-        if (row->name == NULL) {
+        if (row->name == nullptr) {
             continue;
         }
         char key[KEY_BYTES];
         (void)snprintf(key, sizeof(key), "%s", row->name);
-        for (char *dash = strchr(key, '-'); dash != NULL; dash = strchr(dash, '-')) {
+        for (char *dash = strchr(key, '-'); dash != nullptr; dash = strchr(dash, '-')) {
             *dash = '_';
         }
         bool is_letter = name.bytes == 1 && row->letter != '\0' && name.text[0] == row->letter;
@@ -138,7 +138,7 @@ static const struct option_row *find_option(const struct reader *reader, struct 
             return row;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Read a line as on a command line: `closed`, or `--rate 20k`. */
@@ -185,19 +185,19 @@ static int add_flag(struct reader *reader,
     if (strcmp(option->name, "workload") == 0) {
         return option_refuse(fault, "a workload cannot include another one: copy its lines");
     }
-    if (earlier != NULL && strcmp(option->name, "objective") != 0) {
+    if (earlier != nullptr && strcmp(option->name, "objective") != 0) {
         return option_refuse(fault, "line %u sets %s already: remove one of them", earlier->line,
                              option->name);
     }
-    if (option->value != NULL && value.bytes == 0) {
+    if (option->value != nullptr && value.bytes == 0) {
         return option_refuse(fault, "%s has no value: write `%s = %s`", option->name, option->name,
                              option->value);
     }
     bool is_on = true;
-    if (option->value == NULL && value.bytes > 0 && read_switch(&flag, &is_on, fault) != 0) {
+    if (option->value == nullptr && value.bytes > 0 && read_switch(&flag, &is_on, fault) != 0) {
         return fault_errno(fault);
     }
-    flag.value = option->value != NULL ? flag.value : NULL;
+    flag.value = option->value != nullptr ? flag.value : nullptr;
     return is_on ? flags_add(reader->flags, flag, fault) : 0;
 }
 
@@ -210,19 +210,19 @@ static int read_line(struct reader *reader, struct config_line line, struct faul
         return is_second ? option_refuse(fault, "a second section: a file has one workload") : 0;
     }
     struct config_line first = line;
-    if (line.kind != CONFIG_LINE_KEY || find_option(reader, line.name) == NULL) {
+    if (line.kind != CONFIG_LINE_KEY || find_option(reader, line.name) == nullptr) {
         read_as_typed(reader, &line);
     }
     if (line.kind != CONFIG_LINE_KEY) {
-        return option_refuse(fault, "%s", first.error != NULL ? first.error : line.error);
+        return option_refuse(fault, "%s", first.error != nullptr ? first.error : line.error);
     }
     const struct option_row *option = find_option(reader, line.name);
-    if (option == NULL) {
+    if (option == nullptr) {
         struct config_slice name = first.kind == CONFIG_LINE_KEY ? first.name : line.name;
         int bytes = (int)min_u32(name.bytes, QUOTED_BYTES);
         return option_refuse(fault, "`%.*s` is no flag of this command", bytes, name.text);
     }
-    if (line.error != NULL) {
+    if (line.error != nullptr) {
         return option_refuse(fault, "%s", line.error);
     }
     return add_flag(reader, option, line.value, fault);
@@ -262,13 +262,13 @@ static void override(const struct reader *reader, const struct flag *flag)
     }
     for (uint32_t i = 0; i < sizeof(overrides) / sizeof(overrides[0]); i++) {
         const char *const *key = overrides[i].keys;
-        for (; strcmp(flag->row->name, overrides[i].flag) == 0 && *key != NULL; key++) {
+        for (; strcmp(flag->row->name, overrides[i].flag) == 0 && *key != nullptr; key++) {
             flags_remove(workload, *key);
         }
     }
     /* `local = 5` says where the replicas run, and how many. The number still applies. */
     const struct flag *local = flags_find(workload, "local");
-    if (local != NULL && (is_target || strcmp(flag->row->name, "processes") == 0)) {
+    if (local != nullptr && (is_target || strcmp(flag->row->name, "processes") == 0)) {
         workload->list[local - workload->list].row = option_find(&reader->options, "nodes")->row;
     }
 }
@@ -278,7 +278,7 @@ int workload_expand(struct flags *flags, const struct option_row *table, struct 
     static struct flags merged;
     static struct reader reader = {.flags = &merged};
     const struct flag *given = flags_find(flags, "workload");
-    if (given == NULL) {
+    if (given == nullptr) {
         return 0;
     }
     for (const struct flag *flag = flags->list; flag < given; flag++) {
@@ -286,7 +286,7 @@ int workload_expand(struct flags *flags, const struct option_row *table, struct 
             return option_refuse(fault, "--workload is given twice: a run has one workload");
         }
     }
-    ASSERT(merged.workload == NULL);
+    ASSERT(merged.workload == nullptr);
     merged.workload = given->value;
     option_list_init(&reader.options, table);
     flags_remove(flags, "workload");

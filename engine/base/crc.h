@@ -55,7 +55,7 @@ uint32_t crc32c_any(uint32_t seed, const void *bytes, uint64_t count);
 __attribute__((always_inline)) static inline uint32_t
 crc32c(uint32_t seed, const void *bytes, uint64_t count)
 {
-    ASSERT(bytes != NULL || count == 0);
+    ASSERT(bytes != nullptr || count == 0);
 #ifdef CRC_INSTRUCTIONS
     if (__builtin_constant_p(count) && count < CRC_SHORT_BYTES) {
         return crc32c_short(seed, bytes, count);

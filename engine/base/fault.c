@@ -11,7 +11,7 @@
 
 int fault_set(struct fault *fault, int code, const char *format, ...)
 {
-    ASSERT(fault != NULL);
+    ASSERT(fault != nullptr);
     ASSERT(code >= FAULT_FAILED);
     ASSERT(code <= FAULT_DENIED);
 

@@ -37,7 +37,7 @@ static int map(struct mem *mem, uint64_t bytes, int flags)
     }
     uint64_t mapped_bytes = align_up(bytes, PAGE_BYTES) + MEM_GAPS_BYTES;
     flags |= MAP_PRIVATE | MAP_ANONYMOUS;
-    void *base = mmap(NULL, mapped_bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
+    void *base = mmap(nullptr, mapped_bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
     if (base == MAP_FAILED) {
         return -ENOMEM;
     }
@@ -162,7 +162,7 @@ void mem_close(struct mem *mem)
 
 void mem_init(struct mem *mem, void *base, uint64_t bytes)
 {
-    ASSERT(base != NULL);
+    ASSERT(base != nullptr);
     ASSERT((uintptr_t)base % PAGE_BYTES == 0);
     ASSERT(MEM_GAPS_BYTES == 0 || bytes > MEM_GAPS_BYTES);
     mem_forget_gaps(base, bytes);
@@ -173,7 +173,7 @@ void *
 mem_alloc(struct mem *mem, const char *what, uint64_t count, uint64_t bytes_each, uint32_t align)
 {
     ASSERT(!mem->frozen);
-    ASSERT(what != NULL);
+    ASSERT(what != nullptr);
     ASSERT(align > 0);
     ASSERT((align & (align - 1)) == 0);
     ASSERT(align <= PAGE_BYTES);

@@ -47,7 +47,7 @@ has_slices(const uint8_t *entry, uint32_t cursor, uint32_t end, struct record_ru
         return cursor == end;
     }
     struct record_run run;
-    return entry_run_check(entry, end, &cursor, &run) == NULL && cursor == end &&
+    return entry_run_check(entry, end, &cursor, &run) == nullptr && cursor == end &&
            run.count == wanted.count && run.first.kind == RECORD_APPEND &&
            run.first.session == wanted.first.session && run.first.sequence == wanted.first.sequence;
 }
@@ -88,7 +88,7 @@ __attribute__((noinline)) const char *portion_check(const uint8_t *entry,
     if (!fits_header(portion, entry_header_of(entry))) {
         return "portion contradicts its entry";
     }
-    return slices_are_valid(entry, &record->first) ? NULL : "portion slices invalid";
+    return slices_are_valid(entry, &record->first) ? nullptr : "portion slices invalid";
 }
 
 /* ---- Cutting ---- */
@@ -237,7 +237,7 @@ bool record_scan_enter(struct record_scan *scan, const uint8_t *entry)
     scan->left_count = entry_header_of(entry)->record_count;
     scan->joined_count = 0;
     scan->joined_at = 0;
-    if (portion == NULL) {
+    if (portion == nullptr) {
         return true;
     }
     scan->portion = join(scan, portion) ? *portion : (struct portion){0};
@@ -249,7 +249,7 @@ bool record_scan_enter(struct record_scan *scan, const uint8_t *entry)
 const uint8_t *record_scan_next(struct record_scan *scan, struct record_header *record)
 {
     if (scan->left_count == 0) {
-        return NULL;
+        return nullptr;
     }
     scan->left_count--;
     if (scan->joined_count > 0) {

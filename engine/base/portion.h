@@ -52,16 +52,16 @@ static inline bool portion_is_first(const struct portion *portion)
     return (portion->begin.number | portion->begin.skip) == 0;
 }
 
-/* The portion of an entry whose first page is valid, or NULL if it has none. */
+/* The portion of an entry whose first page is valid, or nullptr if it has none. */
 static inline const struct portion *portion_of(const uint8_t *entry)
 {
     const uint8_t *body = entry + ENTRY_BODY_OFFSET;
     bool has_portion = body[offsetof(struct record_header, kind)] == RECORD_PORTION &&
                        entry_header_of(entry)->kind == ENTRY_CLIENT;
-    return has_portion ? (const void *)(body + RECORD_HEADER_BYTES) : NULL;
+    return has_portion ? (const void *)(body + RECORD_HEADER_BYTES) : nullptr;
 }
 
-/* Validate the content of a record of kind RECORD_PORTION. Returns NULL, or what is wrong. */
+/* Validate the content of a record of kind RECORD_PORTION. Returns nullptr, or what is wrong. */
 const char *portion_check(const uint8_t *entry, const struct record_run *record);
 
 /* ---- Cutting ---- */
@@ -106,7 +106,7 @@ struct record_scan {
 MUST_USE bool record_scan_enter(struct record_scan *scan, const uint8_t *entry);
 
 /* Get the next record of that entry. Returns its payload, which is valid until the next call, or
- * NULL behind the last one. */
+ * nullptr behind the last one. */
 const uint8_t *record_scan_next(struct record_scan *scan, struct record_header *record);
 
 #endif

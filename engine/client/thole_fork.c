@@ -29,7 +29,7 @@ int thole_fork_init(struct thole *client, struct fault *fault)
         return -ENOMEM;
     }
     if (client->has_session_name) {
-        client->family = mmap(NULL, sizeof *client->family, PROT_READ | PROT_WRITE,
+        client->family = mmap(nullptr, sizeof *client->family, PROT_READ | PROT_WRITE,
                               MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     }
     if (client->family == MAP_FAILED) {
@@ -44,7 +44,7 @@ int thole_fork_init(struct thole *client, struct fault *fault)
 
 void thole_fork_fini(struct thole *client)
 {
-    if (client->family != NULL) {
+    if (client->family != nullptr) {
         (void)munmap(client->family, sizeof *client->family);
     }
     mem_close(&client->fork_mark);

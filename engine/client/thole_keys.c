@@ -17,7 +17,7 @@ static struct port_owner owner_of(const struct thole *client)
 
 static const char *path_of(const struct thole *client)
 {
-    return client->keys.path[0] != '\0' ? client->keys.path : NULL;
+    return client->keys.path[0] != '\0' ? client->keys.path : nullptr;
 }
 
 static int load_text(struct thole *client, const char *text, struct fault *fault)
@@ -36,7 +36,7 @@ static int load_text(struct thole *client, const char *text, struct fault *fault
 static void make_path_absolute(struct thole_keys *keys)
 {
     char whole[sizeof keys->path];
-    if (keys->path[0] == '/' || getcwd(whole, sizeof whole) == NULL) {
+    if (keys->path[0] == '/' || getcwd(whole, sizeof whole) == nullptr) {
         return;
     }
     size_t folder_bytes = strlen(whole);
@@ -51,8 +51,8 @@ int thole_keys_open(struct thole *client, const char *key, struct fault *fault)
     const struct key_choice choice = key_file_choose(&client->config);
     const char *path = choice.path;
     client->keys.origin = choice.origin;
-    if (key != NULL || path == NULL) {
-        return key == NULL ? 0 : load_text(client, key, fault);
+    if (key != nullptr || path == nullptr) {
+        return key == nullptr ? 0 : load_text(client, key, fault);
     }
     if (strlen(path) >= sizeof client->keys.path) {
         fault_set(fault, FAULT_USAGE, "the path of the key file has more than %zu bytes",
@@ -71,7 +71,7 @@ int thole_set_key(struct thole *client, const char *key)
     if (client->in_callback) {
         return thole_fail_in_callback(client, "call thole_set_key()");
     }
-    if (key == NULL) {
+    if (key == nullptr) {
         return thole_fail(client, -EINVAL, "`key` is NULL");
     }
     int result = load_text(client, key, &client->fault);
@@ -215,9 +215,9 @@ bool thole_explain_refusal(struct thole *client)
 bool thole_was_denied(const struct thole *client, struct fault *fault)
 {
     const struct group_check *groups = client->groups;
-    if (groups != NULL && groups->is_refused) {
+    if (groups != nullptr && groups->is_refused) {
         group_tally_explain(&groups->tally, groups->choice.count,
-                            client->counts_by_file ? client->path : NULL, fault);
+                            client->counts_by_file ? client->path : nullptr, fault);
     } else if (denial_is_final(&client->keys.final)) {
         denial_explain(&client->keys.final,
                        (struct key_choice){client->keys.origin, path_of(client)}, fault);

@@ -97,7 +97,7 @@ static int begin(struct thole *client, const char *name, uint64_t lease_ns)
     thole_check_fork(client);
     struct lock *lock = &client->lock;
     lease_ns = lease_ns == 0 ? THOLE_LEASE_DEFAULT_NS : lease_ns;
-    if (name == NULL || name[0] == '\0' || strlen(name) > THOLE_LOCK_NAME_MAX) {
+    if (name == nullptr || name[0] == '\0' || strlen(name) > THOLE_LOCK_NAME_MAX) {
         return thole_fail(client, -EINVAL, "the name of a lock has 1 to %u bytes",
                           THOLE_LOCK_NAME_MAX);
     }

@@ -23,8 +23,8 @@ static bool has_static_dpdk(void)
 {
     Dl_info object;
     const void *function = dlsym(RTLD_DEFAULT, "rte_eal_tailq_register");
-    return function != NULL && dladdr(function, &object) != 0 &&
-           strstr(object.dli_fname, "librte_eal.so") == NULL;
+    return function != nullptr && dladdr(function, &object) != 0 &&
+           strstr(object.dli_fname, "librte_eal.so") == nullptr;
 }
 
 /* The library beside this one comes first, for a build folder and for a prefix that the dynamic
@@ -34,11 +34,11 @@ static void *load_library(struct fault *fault)
     static const char *const names[] = {"$ORIGIN/" DPDK_LIBRARY, DPDK_LIBRARY};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         void *library = dlopen(names[i], RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
-        if (library != NULL) {
+        if (library != nullptr) {
             return library;
         }
         const char *cause = dlerror();
-        bool lacks_dependency = strstr(cause, DPDK_LIBRARY) == NULL;
+        bool lacks_dependency = strstr(cause, DPDK_LIBRARY) == nullptr;
         if (lacks_dependency || i + 1 == sizeof names / sizeof names[0]) {
             fault_set(fault, FAULT_ENVIRONMENT,
                       "a client on a DPDK port needs the library " DPDK_LIBRARY ", which cannot be "
@@ -48,7 +48,7 @@ static void *load_library(struct fault *fault)
             break;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static int
@@ -61,16 +61,16 @@ open_with_library(struct nic **nic, const struct client_port_config *config, str
         return -ENOTSUP;
     }
     void *handle = load_library(fault);
-    if (handle == NULL) {
+    if (handle == nullptr) {
         return -ENOTSUP;
     }
     const struct client_port_library *library = dlsym(handle, "thole_dpdk_library");
     (void)dlclose(handle);
-    if (library == NULL || strcmp(library->version, thole_version()) != 0) {
+    if (library == nullptr || strcmp(library->version, thole_version()) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   DPDK_LIBRARY " has version %.32s, and this program's libthole has %s. Install "
                                "the package " DPDK_PACKAGE " of that version",
-                  library == NULL ? "unknown" : library->version, thole_version());
+                  library == nullptr ? "unknown" : library->version, thole_version());
         return -ENOTSUP;
     }
     return library->open(nic, config, fault);
@@ -81,7 +81,7 @@ static int choose_port(const char *net,
                        struct client_port_config *port,
                        struct fault *fault)
 {
-    if (setup->net_port != NULL) {
+    if (setup->net_port != nullptr) {
         *port = *setup->net_port;
         return 0;
     }
@@ -89,7 +89,7 @@ static int choose_port(const char *net,
         return client_port_parse(net, "settings.net", port, fault);
     }
     int result = client_port_parse(getenv(CLIENT_PORT_VARIABLE), CLIENT_PORT_VARIABLE, port, fault);
-    if (result == 0 && port->spec.kind != NIC_UDP && setup->open_dpdk == NULL &&
+    if (result == 0 && port->spec.kind != NIC_UDP && setup->open_dpdk == nullptr &&
         getauxval(AT_SECURE) != 0) {
         fault_set(fault, FAULT_USAGE,
                   "this program has more privileges than its user, so " CLIENT_PORT_VARIABLE
@@ -103,7 +103,7 @@ bool thole_net_is_dpdk(const char *net, const struct thole_setup *setup)
 {
     struct client_port_config port = {0};
     struct fault fault; /* thole_net_open() reports it. */
-    return setup->port == NULL && choose_port(net, setup, &port, &fault) == 0 &&
+    return setup->port == nullptr && choose_port(net, setup, &port, &fault) == 0 &&
            port.spec.kind != NIC_UDP;
 }
 
@@ -133,7 +133,8 @@ int thole_net_open(struct thole *client,
         }
     }
     if (port.spec.kind != NIC_UDP) {
-        client_port_opener open = setup->open_dpdk != NULL ? setup->open_dpdk : open_with_library;
+        client_port_opener open =
+            setup->open_dpdk != nullptr ? setup->open_dpdk : open_with_library;
         return open(&client->nic, &port, fault);
     }
     /* While no host is found, the nodes may have either family. */

@@ -70,7 +70,7 @@ static int map_large(struct thole *client, struct thole_reader *reader)
 
 static void free_large(struct thole_reader *reader)
 {
-    if (reader->large != NULL) {
+    if (reader->large != nullptr) {
         struct mem mem = reader->large->mem;
         mem_close(&mem);
     }
@@ -80,7 +80,7 @@ static void free_large(struct thole_reader *reader)
 static void free_spares(struct thole *client, uint32_t count)
 {
     struct thole_reader **link = &client->spare_readers;
-    while (*link != NULL && client->spare_count > count) {
+    while (*link != nullptr && client->spare_count > count) {
         struct thole_reader *reader = *link;
         if (reader->lane != &reader->own_lane) {
             link = &reader->next;
@@ -97,11 +97,11 @@ static void free_spares(struct thole *client, uint32_t count)
 
 void thole_readers_fini(struct thole *client)
 {
-    while (client->readers != NULL) {
+    while (client->readers != nullptr) {
         thole_reader_close(client->readers);
     }
     free_spares(client, 0);
-    if (client->spare_readers != NULL) {
+    if (client->spare_readers != nullptr) {
         free_large(client->spare_readers);
     }
 }
@@ -110,13 +110,13 @@ void thole_readers_fini(struct thole *client)
 
 int thole_parse_time(const char *text, uint64_t *time_ns, struct thole_error *error)
 {
-    text = text != NULL ? text : "";
+    text = text != nullptr ? text : "";
     const char *wrong = date_parse(text, clock_wall_ns(), time_ns);
-    if (wrong != NULL && error != NULL) {
+    if (wrong != nullptr && error != nullptr) {
         error->code = EINVAL;
         name_format(error->text, sizeof error->text, "`%.100s` %s", text, wrong);
     }
-    return wrong != NULL ? -EINVAL : 0;
+    return wrong != nullptr ? -EINVAL : 0;
 }
 
 static int
@@ -147,21 +147,21 @@ int thole_reader_open(struct thole *client,
 {
     struct thole_range known = {0};
     int result = copy_range(client, range, &known);
-    if (result == 0 && client->spare_readers == NULL) {
+    if (result == 0 && client->spare_readers == nullptr) {
         result = map_spare(client);
     }
-    if (result == 0 && known.large && client->spare_readers->large == NULL) {
+    if (result == 0 && known.large && client->spare_readers->large == nullptr) {
         result = map_large(client, client->spare_readers);
     }
-    *reader = result == 0 ? client->spare_readers : NULL;
+    *reader = result == 0 ? client->spare_readers : nullptr;
     struct thole_reader *opened = *reader;
-    if (opened == NULL) {
+    if (opened == nullptr) {
         return result;
     }
     client->spare_readers = opened->next;
     client->spare_count--;
     memset(opened, 0, offsetof(struct thole_reader, fetch));
-    record_queue_init(&opened->queue, known.large ? &opened->large->queue : NULL);
+    record_queue_init(&opened->queue, known.large ? &opened->large->queue : nullptr);
     if (known.from == 0 && known.since_ns != 0) { /* A program that sets only the time. */
         known.from = THOLE_START;
     }
@@ -216,7 +216,7 @@ int thole_reader_narrow(struct thole_reader *reader, const struct thole_range *r
 
 void thole_reader_close(struct thole_reader *reader)
 {
-    if (reader == NULL) {
+    if (reader == nullptr) {
         return;
     }
     struct thole *client = reader->client;
@@ -299,7 +299,7 @@ static int await_record(struct thole_reader *reader, int timeout_ms)
 int thole_reader_next(struct thole_reader *reader, const struct thole_item **item, int timeout_ms)
 {
     int result = await_record(reader, timeout_ms);
-    *item = result == 1 ? &reader->queue.items[reader->queue.taken++] : NULL;
+    *item = result == 1 ? &reader->queue.items[reader->queue.taken++] : nullptr;
     return result;
 }
 
@@ -324,7 +324,7 @@ int thole_reader_copy(struct thole_reader *reader,
                       int timeout_ms)
 {
     struct record_queue *queue = &reader->queue;
-    if (buffer->items == NULL || buffer->items_max == 0 || buffer->data == NULL ||
+    if (buffer->items == nullptr || buffer->items_max == 0 || buffer->data == nullptr ||
         buffer->item_bytes != sizeof(struct thole_item) || buffer->data_bytes < RECORD_BYTES_MAX) {
         return thole_fail(reader->client, -EINVAL,
                           "a buffer needs items of %zu bytes, and room for a record of %u bytes",

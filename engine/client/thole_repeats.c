@@ -135,7 +135,7 @@ static void judge_first(struct thole *client, const struct repeat_result *result
 static void close_reader(struct thole_repeats_check *check)
 {
     thole_reader_close(check->reader);
-    check->reader = NULL;
+    check->reader = nullptr;
     check->log.count = 0;
 }
 
@@ -173,7 +173,7 @@ static int map_index(struct thole *client)
 {
     struct thole_repeats_check *check = &client->repeats;
     struct mem mem;
-    if (check->search.index != NULL) {
+    if (check->search.index != nullptr) {
         return 0;
     }
     if (mem_open_untouched(&mem, sizeof *check->memory) != 0) {
@@ -191,11 +191,11 @@ void thole_repeats_end(struct thole *client)
     close_reader(check);
     ask_cancel(&check->ask);
     check->ask = (struct ask){0};
-    if (check->memory != NULL) {
+    if (check->memory != nullptr) {
         struct mem mem = check->memory->mem;
         mem_close(&mem);
     }
-    check->memory = NULL;
+    check->memory = nullptr;
     check->search = (struct repeat_search){0};
     client->may_repeat = false;
 }
@@ -223,13 +223,13 @@ static bool read_from(struct thole *client, const struct writer_repeat *repeat, 
 {
     struct thole_repeats_check *check = &client->repeats;
     struct thole_reader *reader = check->reader;
-    const bool has_failed = reader != NULL && reader->error != 0 && reader->error != -ERANGE;
+    const bool has_failed = reader != nullptr && reader->error != 0 && reader->error != -ERANGE;
     if (has_failed && reader->meets_damage && check->accepts && repeat->offset != UINT64_MAX) {
         /* A repeat that needs nothing from the log must not fail at a damaged entry. */
         writer_release_repeats(client->writer);
     } else if (has_failed) {
         fail(client, repeat, &reader->fault);
-    } else if (reader == NULL || reader->state == READING_OVER || offset != check->read_offset) {
+    } else if (reader == nullptr || reader->state == READING_OVER || offset != check->read_offset) {
         open_reader(client, repeat, offset);
     } else if (reader->queue.whole > 0) {
         reader->queue.taken = reader->queue.whole;
@@ -254,7 +254,7 @@ static uint32_t compare(struct thole *client)
     struct thole_repeats_check *check = &client->repeats;
     struct writer_repeat repeat;
     uint32_t work = 0;
-    if (check->reader != NULL) {
+    if (check->reader != nullptr) {
         update_excerpt(check);
     }
     for (; writer_next_repeat(client->writer, &repeat); work++) {
@@ -271,7 +271,7 @@ static uint32_t compare(struct thole *client)
             judge(client, &repeat, &result);
         }
     }
-    if (check->reader != NULL && !thole_reader_has_news(check->reader)) {
+    if (check->reader != nullptr && !thole_reader_has_news(check->reader)) {
         close_reader(check); /* Its bounds were enough. */
     }
     return work;
@@ -329,7 +329,7 @@ uint32_t thole_repeats_step(struct thole *client, uint64_t now_ns)
 uint64_t thole_repeats_deadline_ns(const struct thole *client)
 {
     const struct thole_repeats_check *check = &client->repeats;
-    const bool awaits_nodes = check->reader != NULL
+    const bool awaits_nodes = check->reader != nullptr
                                   ? !thole_reader_has_news(check->reader)
                                   : is_first(client) && check->ask.state == ASK_PENDING;
     return writer_has_repeat(client->writer) && !awaits_nodes ? 0

@@ -114,7 +114,7 @@ static uint32_t step(struct thole_request *request, uint64_t now_ns)
 uint32_t thole_requests_step(struct thole *client, uint64_t now_ns)
 {
     uint32_t work = 0;
-    for (struct thole_request *request = client->requests; request != NULL;
+    for (struct thole_request *request = client->requests; request != nullptr;
          request = request->next) {
         work += request->result == -EINPROGRESS ? step(request, now_ns) : 0;
     }
@@ -131,7 +131,7 @@ uint64_t thole_requests_deadline_ns(const struct thole *client)
         due_ns =
             client->next_flush->begun_ns == 0 ? 0 : request_flush_deadline_ns(client->next_flush);
     }
-    for (const struct thole_request *request = client->requests; request != NULL;
+    for (const struct thole_request *request = client->requests; request != nullptr;
          request = request->next) {
         if (request->result == -EINPROGRESS) {
             uint64_t limit_ns =
@@ -149,10 +149,10 @@ uint64_t thole_requests_deadline_ns(const struct thole *client)
 bool thole_requests_wait(const struct thole *client)
 {
     const struct thole_request *request = client->requests;
-    while (request != NULL && request->result != -EINPROGRESS) {
+    while (request != nullptr && request->result != -EINPROGRESS) {
         request = request->next;
     }
-    return request != NULL || client->next_flush != nullptr;
+    return request != nullptr || client->next_flush != nullptr;
 }
 
 /* ---- The calls of the program ---- */
@@ -173,14 +173,14 @@ begin(struct thole *client, const struct thole_query *query, struct thole_reques
                          (int)known->verb, thole_version());
         return -EINVAL;
     }
-    if (known->name != NULL) {
+    if (known->name != nullptr) {
         memcpy(request->name, known->name, strnlen(known->name, sizeof request->name - 1));
     }
     request->client = client;
     request->early_count = follows_records(known->verb) ? thole_early_count(client) : 0;
     request->result = -EINPROGRESS;
     struct thole_request **link = &client->requests;
-    while (*link != NULL) {
+    while (*link != nullptr) {
         link = &(*link)->next;
     }
     *link = request;
@@ -271,7 +271,7 @@ int thole_request_begin(struct thole *client,
 {
     struct mem mem;
     struct thole_query known;
-    *request = NULL;
+    *request = nullptr;
     if (thole_struct_in("query", query, &known, offsetof(struct thole_query, reserved),
                         &client->fault) == 0 &&
         is_plain_flush(&known)) {
@@ -306,7 +306,7 @@ int thole_request_wait(struct thole_request *request, struct thole_answer *answe
         client->fault = request->fault;
         return request->result;
     }
-    if (result == 0 && answer != NULL) {
+    if (result == 0 && answer != nullptr) {
         result =
             thole_struct_out("answer", answer, &request->answer, sizeof *answer, &client->fault);
     }
@@ -316,7 +316,7 @@ int thole_request_wait(struct thole_request *request, struct thole_answer *answe
 
 static void abandon(struct thole *client, struct thole_request *first)
 {
-    for (struct thole_request *request = first; request != NULL; request = request->next) {
+    for (struct thole_request *request = first; request != nullptr; request = request->next) {
         if (request->result == -EINPROGRESS) {
             finish(request, thole_fail(client, -ECANCELED,
                                        "the request has stayed with the parent of this process"));
@@ -334,9 +334,9 @@ void thole_requests_abandon(struct thole *client)
 
 void thole_request_close(struct thole_request *request)
 {
-    if (request != NULL && request->flush.holder_count > 0) {
+    if (request != nullptr && request->flush.holder_count > 0) {
         close_flush(request);
-    } else if (request != NULL) {
+    } else if (request != nullptr) {
         struct mem mem = request->mem;
         end(request);
         mem_close(&mem);

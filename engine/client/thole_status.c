@@ -51,7 +51,7 @@ int request_status(struct thole_request *request)
         survey_begin(survey, (struct survey_config){client->core, INT64_MAX});
     }
     /* A refused key is no error here: such a node counts as unreachable. */
-    if (client->groups != NULL && client->groups->is_refused) {
+    if (client->groups != nullptr && client->groups->is_refused) {
         return thole_fail_denied(client);
     }
     (void)survey_poll(survey, request->limit.polled_ns);

@@ -46,12 +46,12 @@ config_node_of(const struct config *config, uint32_t id, struct fault *fault)
         }
         if (config->durability == CONFIG_DSYNC && node->data_fault[0] != '\0') {
             fault_set(fault, FAULT_USAGE, "%s", node->data_fault);
-            return NULL;
+            return nullptr;
         }
         if (config->durability == CONFIG_DSYNC && node->data[0] == '\0') {
             fault_set(fault, FAULT_USAGE,
                       "`data` is missing in [node %u]: the folder or device of its log", id);
-            return NULL;
+            return nullptr;
         }
         return node;
     }
@@ -61,7 +61,7 @@ config_node_of(const struct config *config, uint32_t id, struct fault *fault)
         at += (uint32_t)snprintf(ids + at, sizeof ids - at, " %u", config->nodes[i].id);
     }
     fault_set(fault, FAULT_USAGE, "no [node %u] in the configuration; there are:%s", id, ids);
-    return NULL;
+    return nullptr;
 }
 
 struct nic_address config_listen_address(const struct config_node *node, enum nic_kind kind)

@@ -126,8 +126,8 @@ MUST_USE bool config_parse_address(const char *text, struct nic_address *address
  * seconds. Returns false also if the host is not found. */
 MUST_USE bool config_resolve_address(const char *text, struct nic_address *address);
 
-/* The node with this id. Returns NULL with the fault set if there is none, or if it has no usable
- * `data` although the log is durable. */
+/* The node with this id. Returns nullptr with the fault set if there is none, or if it has no
+ * usable `data` although the log is durable. */
 const struct config_node *
 config_node_of(const struct config *config, uint32_t id, struct fault *fault);
 
@@ -190,7 +190,7 @@ uint32_t config_key_numbers(const struct config *config,
 
 /* Write the value of a key, in a form that the parser accepts, into `text`, of
  * CONFIG_VALUE_BYTES, and return it. "" means no value. `node` is one of config->nodes for keys
- * of [node N], else NULL. */
+ * of [node N], else nullptr. */
 const char *config_key_value(const struct config *config,
                              const struct config_node *node,
                              enum config_key key,

@@ -28,7 +28,7 @@ bool config_host_is_group(const char *host)
 bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t *port)
 {
     const char *colon = strrchr(text, ':');
-    size_t bytes = colon == NULL ? 0 : (size_t)(colon - text);
+    size_t bytes = colon == nullptr ? 0 : (size_t)(colon - text);
     size_t known =
         strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_");
     if (bytes == 0 || bytes >= CONFIG_HOST_BYTES || known != bytes || text[0] == '-' ||
@@ -208,7 +208,7 @@ void config_host_look_up(const struct host_lookup *lookup)
     struct host_addresses list = {};
     while ((node->host_error = lookup->list(node->host, lookup->family, &list)) == EAI_AGAIN &&
            clock_now_ns() < until_ns) {
-        (void)nanosleep(&pause, NULL);
+        (void)nanosleep(&pause, nullptr);
     }
     if (node->host_error == 0) {
         node->address = (struct nic_address){list.ips[0], node->port};

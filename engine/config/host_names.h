@@ -62,7 +62,7 @@ struct host_search {
     void (*run)(struct host_lookup *lookups, uint32_t count);
 };
 
-/* The body of config_load() and config_load_generated(). `origin` may be NULL. */
+/* The body of config_load() and config_load_generated(). `origin` may be nullptr. */
 MUST_USE int config_load_with(struct config *config,
                               const char *path,
                               const char *origin,

@@ -7,7 +7,7 @@
 static void *run_lookup(void *lookup)
 {
     config_host_look_up(lookup);
-    return NULL;
+    return nullptr;
 }
 
 void config_hosts_side_by_side(struct host_lookup *lookups, uint32_t count)
@@ -16,18 +16,18 @@ void config_hosts_side_by_side(struct host_lookup *lookups, uint32_t count)
     pthread_t threads[NODES_MAX];
     uint32_t started = 0;
     while (started + 1 < count &&
-           pthread_create(&threads[started], NULL, run_lookup, &lookups[started]) == 0) {
+           pthread_create(&threads[started], nullptr, run_lookup, &lookups[started]) == 0) {
         started++;
     }
     config_hosts_in_turn(lookups + started, count - started);
     for (uint32_t i = 0; i < started; i++) {
-        (void)pthread_join(threads[i], NULL);
+        (void)pthread_join(threads[i], nullptr);
     }
 }
 
 int config_load(struct config *config, const char *path, struct fault *fault)
 {
-    return config_load_generated(config, path, NULL, fault);
+    return config_load_generated(config, path, nullptr, fault);
 }
 
 int config_load_generated(struct config *config,
@@ -48,7 +48,7 @@ static void skip_lookups(struct host_lookup *lookups, uint32_t count)
 int config_load_unresolved(struct config *config, const char *path, struct fault *fault)
 {
     const struct host_search search = {config_host_list, skip_lookups};
-    return config_load_with(config, path, NULL, search, fault);
+    return config_load_with(config, path, nullptr, search, fault);
 }
 
 int config_host_resolve_anew(struct config *config, const char *path, struct fault *fault)

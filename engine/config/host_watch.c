@@ -150,7 +150,7 @@ static void *watch_run(void *argument)
                                        (long)(next_ns % NS_PER_SEC)};
         (void)sem_clockwait(&watch->wake, CLOCK_MONOTONIC, &until);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void hurry(struct host_watch *watch, struct schedule *schedule)
@@ -218,11 +218,11 @@ int host_watch_start(struct host_watch **started,
         return result;
     }
     struct host_watch *watch = calloc(1, sizeof *watch);
-    if (watch == NULL) {
+    if (watch == nullptr) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory to watch the host names of the peers");
         return -ENOMEM;
     }
-    result = pthread_mutex_init(&watch->lock, NULL);
+    result = pthread_mutex_init(&watch->lock, nullptr);
     ASSERT(result == 0);
     *started = watch;
     watch->family = config_host_family(config);
@@ -262,7 +262,7 @@ struct host_watch *host_watch_of_client(void)
 
 const char *host_watch_name(const struct host_watch *watch, uint32_t slot)
 {
-    return watch->hosts[slot].watched ? watch->hosts[slot].name : NULL;
+    return watch->hosts[slot].watched ? watch->hosts[slot].name : nullptr;
 }
 
 void host_watch_set_rate(struct host_watch *watch, uint32_t slot, enum host_watch_rate rate)

@@ -45,7 +45,7 @@ MUST_USE int host_watch_follow(const struct config *config, struct fault *fault)
 /* The watch of host_watch_follow(). A process has one. */
 struct host_watch *host_watch_of_client(void);
 
-/* The name of the host of config->nodes[slot], or NULL when it is not watched. */
+/* The name of the host of config->nodes[slot], or nullptr when it is not watched. */
 const char *host_watch_name(const struct host_watch *watch, uint32_t slot);
 
 /* Set how often the host of config->nodes[slot] is resolved. Never blocks. */

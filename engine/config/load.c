@@ -93,10 +93,10 @@ int config_load_with(struct config *config,
                      struct host_search search,
                      struct fault *fault)
 {
-    ASSERT(config != NULL);
-    ASSERT(path != NULL);
+    ASSERT(config != nullptr);
+    ASSERT(path != nullptr);
     char *text = malloc(CONFIG_FILE_BYTES_MAX + 1); /* The stack of a thread may be too small. */
-    if (text == NULL) {
+    if (text == nullptr) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory to read the configuration %.200s", path);
         return -ENOMEM;
     }

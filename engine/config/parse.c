@@ -27,7 +27,7 @@ void parse_refuse(struct parse *parse, uint32_t line, const char *format, ...)
     vsnprintf(why, sizeof why, format, arguments);
     va_end(arguments);
     parse->fault_line = line;
-    if (parse->origin != NULL) {
+    if (parse->origin != nullptr) {
         fault_set(parse->fault, FAULT_USAGE, "%.200s: %s", parse->origin, why);
     } else {
         fault_set(parse->fault, FAULT_USAGE, "%.200s:%u: %s", parse->path, line, why);
@@ -62,13 +62,13 @@ static void begin_node(struct parse *parse, const char *number)
     parse->node->id = (uint8_t)id;
 }
 
-/* Returns the number in a section name such as "node 1", or NULL for another name. */
+/* Returns the number in a section name such as "node 1", or nullptr for another name. */
 static const char *node_number(const struct config_slice *name, char number[16])
 {
     uint32_t word_bytes = (uint32_t)strlen("node");
     if (name->bytes <= word_bytes ||
         !config_name_is((struct config_slice){name->text, word_bytes}, "node")) {
-        return NULL;
+        return nullptr;
     }
     (void)snprintf(number, 16, "%.*s", (int)(name->bytes - word_bytes), name->text + word_bytes);
     return number + strspn(number, " \t-_");
@@ -78,7 +78,7 @@ static void begin_section(struct parse *parse, const struct config_slice *name)
 {
     char number[16];
     const char *node = node_number(name, number);
-    if (node != NULL) {
+    if (node != nullptr) {
         begin_node(parse, node);
         return;
     }
@@ -94,7 +94,7 @@ static void begin_section(struct parse *parse, const struct config_slice *name)
         }
         parse->section_lines[section] = parse->line;
         parse->section = section;
-        parse->node = NULL;
+        parse->node = nullptr;
         return;
     }
     parse_refuse(parse, parse->line, "unknown section [%.*s]; allowed are " ALLOWED_SECTIONS,
@@ -139,7 +139,7 @@ static void refuse_key(struct parse *parse, struct config_slice name)
 static bool join_path(const struct parse *parse, const char *value, char out[PATH_MAX])
 {
     const char *slash = strrchr(parse->path, '/');
-    int folder_bytes = value[0] == '/' || slash == NULL ? 0 : (int)(slash - parse->path) + 1;
+    int folder_bytes = value[0] == '/' || slash == nullptr ? 0 : (int)(slash - parse->path) + 1;
     int bytes = snprintf(out, PATH_MAX, "%.*s%s", folder_bytes, parse->path, value);
     return bytes > 0 && bytes < PATH_MAX;
 }
@@ -153,21 +153,22 @@ static void copy_slice(struct config_slice slice, char out[CONFIG_VALUE_BYTES])
  * names. */
 static bool needs_shell(const char *value)
 {
-    return (value[0] == '~' || value[0] == '$') && (value[1] == '\0' || strchr(value, '/') != NULL);
+    return (value[0] == '~' || value[0] == '$') &&
+           (value[1] == '\0' || strchr(value, '/') != nullptr);
 }
 
 /* Whether a value that begins with # is a folder's name, such as #1, and not a comment. Version
  * 0.1.0 accepted these names. */
 static bool is_hash_name(const char *legacy)
 {
-    return legacy[0] == '#' && legacy[1] != '\0' && strpbrk(legacy, "/ \t") == NULL;
+    return legacy[0] == '#' && legacy[1] != '\0' && strpbrk(legacy, "/ \t") == nullptr;
 }
 
 /* Keep a fault of `data` for config_node_of(), so that only commands that need the folder fail.
  * Version 0.1.0 used such a value as a folder's name, and that folder may be on another machine. */
 static void defer_data_fault(struct parse *parse)
 {
-    if (parse->has_log != NULL) {
+    if (parse->has_log != nullptr) {
         memcpy(parse->node->data_fault, parse->fault->text, sizeof parse->node->data_fault);
         *parse->fault = (struct fault){0};
         parse->fault_line = 0;
@@ -186,13 +187,13 @@ static void set_data(struct parse *parse, const struct config_line *line)
     if (value[0] == '\0' && is_hash_name(legacy)) {
         memcpy(value, legacy, sizeof value);
     }
-    bool differs = strcmp(value, legacy) != 0 || line->error != NULL;
+    bool differs = strcmp(value, legacy) != 0 || line->error != nullptr;
     bool unexpanded = needs_shell(value);
-    if ((differs || unexpanded) && parse->has_log != NULL && join_path(parse, legacy, path) &&
+    if ((differs || unexpanded) && parse->has_log != nullptr && join_path(parse, legacy, path) &&
         parse->has_log(path) && config_key_set(parse->config, parse->node, CONFIG_KEY_DATA, path)) {
         return;
     }
-    if (line->error != NULL) {
+    if (line->error != nullptr) {
         parse_refuse(parse, parse->line, "`data = %.60s`: %s", value, line->error);
     } else if (unexpanded) {
         parse_refuse(
@@ -227,7 +228,7 @@ static void set_key_file(struct parse *parse, const struct config_line *line)
         parse_refuse(
             parse, parse->line,
             "`keys` looks like a key: write the key into a file of mode 0600, and name that file");
-    } else if (line->error != NULL) {
+    } else if (line->error != nullptr) {
         parse_refuse(parse, parse->line, "`keys = %.60s`: %s", value, line->error);
     } else if (needs_shell(value)) {
         parse_refuse(parse, parse->line, "`keys = %.60s`: %c is not expanded: write the whole path",
@@ -239,7 +240,7 @@ static void set_key_file(struct parse *parse, const struct config_line *line)
                      "of the key file, e.g. ./%.60s",
                      value, value[0] == '\0' ? CONFIG_KEYS_DEFAULT : value);
     } else if (!join_path(parse, value, path) ||
-               !config_key_set(parse->config, NULL, CONFIG_KEY_KEYS,
+               !config_key_set(parse->config, nullptr, CONFIG_KEY_KEYS,
                                config_keys_are_off(value) ? value : path)) {
         parse_refuse(parse, parse->line,
                      "`keys = %.60s`: must be %s, including the folder of this file", value,
@@ -261,7 +262,7 @@ static void choose_key_file(const struct parse *parse)
     char path[PATH_MAX];
     if (parse->key_lines[0][CONFIG_KEY_KEYS] == 0 && !is_descriptor(parse->path) &&
         join_path(parse, CONFIG_KEYS_DEFAULT, path)) {
-        (void)!config_key_set(parse->config, NULL, CONFIG_KEY_KEYS, path);
+        (void)!config_key_set(parse->config, nullptr, CONFIG_KEY_KEYS, path);
     }
 }
 
@@ -275,7 +276,7 @@ static void refuse_value(struct parse *parse, enum config_key key, const char *v
     }
     struct nic_address address;
     const char *objection = nic_address_objection(plain, is_own);
-    if (objection != NULL) {
+    if (objection != nullptr) {
         parse_refuse(parse, parse->line, "`%s = %.60s`: %s", config_key_name(key), value,
                      objection);
     } else if (is_own && nic_address_parse(plain, &address) && address.port != 0) {
@@ -297,7 +298,7 @@ static void set_value(struct parse *parse, enum config_key key, const struct con
     if (!config_key_is_text(key)) {
         value[strcspn(value, ";#")] = '\0'; /* Here a comment needs no space before it. */
     }
-    if (line->error != NULL) {
+    if (line->error != nullptr) {
         parse_refuse(parse, parse->line, "`%s = %.60s`: %s", config_key_name(key), value,
                      line->error);
     } else if (!config_key_set(parse->config, parse->node, key, value)) {
@@ -312,7 +313,7 @@ static void read_key(struct parse *parse, const struct config_line *line)
         refuse_key(parse, line->name);
         return;
     }
-    uint32_t slot = parse->node != NULL ? (uint32_t)(parse->node - parse->config->nodes) : 0;
+    uint32_t slot = parse->node != nullptr ? (uint32_t)(parse->node - parse->config->nodes) : 0;
     uint32_t *first = &parse->key_lines[slot][key];
     if (*first != 0) {
         parse_refuse(parse, parse->line, "`%s` appears a second time, first in line %u",
@@ -320,9 +321,9 @@ static void read_key(struct parse *parse, const struct config_line *line)
         return;
     }
     *first = parse->line;
-    uint32_t *given = parse->node != NULL ? &parse->node->given : &parse->config->given;
+    uint32_t *given = parse->node != nullptr ? &parse->node->given : &parse->config->given;
     *given |= 1u << key;
-    if (parse->node != NULL && key == CONFIG_KEY_ADDRESS) {
+    if (parse->node != nullptr && key == CONFIG_KEY_ADDRESS) {
         parse->node->address_line = parse->line;
     }
     if (key == CONFIG_KEY_DATA) {
@@ -391,7 +392,7 @@ int config_parse(struct config *config,
                  uint32_t text_bytes,
                  struct fault *fault)
 {
-    ASSERT(path != NULL);
+    ASSERT(path != nullptr);
     ASSERT(text_bytes <= CONFIG_FILE_BYTES_MAX);
     struct parse parse = {.config = config, .fault = fault, .path = path};
     return parse_text(&parse, (struct config_slice){text, text_bytes});

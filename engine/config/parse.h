@@ -15,8 +15,8 @@ struct parse {
     struct config *config;
     struct fault *fault;
     const char *path;
-    const char *origin;                /* Replaces path and line in messages; or NULL. */
-    bool (*has_log)(const char *data); /* NULL: no disk is accessed. */
+    const char *origin;                /* Replaces path and line in messages; or nullptr. */
+    bool (*has_log)(const char *data); /* nullptr: no disk is accessed. */
     uint32_t line;                     /* The current one. */
     uint32_t fault_line;               /* 0: no fault yet. */
     enum config_section section;       /* The current one. */

@@ -47,11 +47,11 @@ static const struct {
     enum config_section section;
     enum value_kind kind;
     const char *form;
-    const char *preset; /* The default; NULL: no value, or 0. */
+    const char *preset; /* The default; nullptr: no value, or 0. */
     bool omits_default; /* See config_key_omits_default(). Every new key needs it. */
     /* The rest is only for numbers. */
     struct member members[CONFIG_NUMBERS_MAX];
-    const char *min; /* NULL: any number above 0. */
+    const char *min; /* nullptr: any number above 0. */
     const char *max;
     bool zero; /* 0 is accepted too. */
 } keys[CONFIG_KEY_COUNT] = {
@@ -224,14 +224,14 @@ bool config_parse_address(const char *text, struct nic_address *address)
 static bool read_listen(const char *value, struct config_node *node)
 {
     char plain[CONFIG_HOST_BYTES];
-    ASSERT(node != NULL);
+    ASSERT(node != nullptr);
     return ascii_text(value, plain, sizeof plain) && nic_address_parse(plain, &node->listen);
 }
 
 static bool read_lifeline(const char *value, struct config_node *node)
 {
     char plain[CONFIG_HOST_BYTES];
-    ASSERT(node != NULL);
+    ASSERT(node != nullptr);
     return ascii_text(value, plain, sizeof plain) && nic_address_parse(plain, &node->lifeline) &&
            !ip_is_any(node->lifeline.ip);
 }
@@ -239,7 +239,7 @@ static bool read_lifeline(const char *value, struct config_node *node)
 static bool read_address(const char *value, struct config_node *node)
 {
     char plain[CONFIG_HOST_BYTES + 8];
-    ASSERT(node != NULL);
+    ASSERT(node != nullptr);
     return ascii_text(value, plain, sizeof plain) &&
            (config_parse_address(plain, &node->address) ||
             config_host_parse(plain, node->host, &node->port));
@@ -316,14 +316,14 @@ static bool parse_amount(enum config_key key, const char *text, uint64_t *number
 static uint64_t row_number(enum config_key key, const char *text, uint64_t otherwise)
 {
     uint64_t number = otherwise;
-    bool is_valid = text == NULL || parse_amount(key, text, &number);
+    bool is_valid = text == nullptr || parse_amount(key, text, &number);
     ASSERT(is_valid);
     return number;
 }
 
 uint64_t config_key_default(enum config_key key)
 {
-    ASSERT(keys[key].members[0].name != NULL);
+    ASSERT(keys[key].members[0].name != nullptr);
     return row_number(key, keys[key].preset, 0);
 }
 
@@ -388,7 +388,7 @@ bool config_key_set(struct config *config,
                     enum config_key key,
                     const char *value)
 {
-    ASSERT((node != NULL) == (keys[key].section == CONFIG_SECTION_NODE));
+    ASSERT((node != nullptr) == (keys[key].section == CONFIG_SECTION_NODE));
     switch (keys[key].kind) {
     case VALUE_ID:
         return read_id(value, &config->cluster);
@@ -401,7 +401,7 @@ bool config_key_set(struct config *config,
     case VALUE_NODE_LIFELINE:
         return read_lifeline(value, node);
     case VALUE_SPEC:
-        return read_spec(value, node != NULL ? node->spec : config->spec);
+        return read_spec(value, node != nullptr ? node->spec : config->spec);
     case VALUE_DURABILITY:
         return read_durability(value, &config->durability);
     case VALUE_PROTECTED:
@@ -417,7 +417,7 @@ bool config_key_set(struct config *config,
     case VALUE_DURATION:
         return read_number(value, key, config);
     case VALUE_DATA:
-        ASSERT(node != NULL);
+        ASSERT(node != nullptr);
         return read_path(value, node->data);
     case VALUE_KEYS:
         return read_keys(value, config);
@@ -430,7 +430,7 @@ void config_keys_reset(struct config *config)
     *config = (struct config){0};
     for (enum config_key key = 0; key < CONFIG_KEY_COUNT; key++) {
         bool is_valid =
-            keys[key].preset == NULL || config_key_set(config, NULL, key, keys[key].preset);
+            keys[key].preset == nullptr || config_key_set(config, nullptr, key, keys[key].preset);
         ASSERT(is_valid);
     }
 }
@@ -453,7 +453,7 @@ uint32_t config_key_numbers(const struct config *config,
         return 1;
     }
     uint32_t count = 0;
-    for (; count < CONFIG_NUMBERS_MAX && keys[key].members[count].name != NULL; count++) {
+    for (; count < CONFIG_NUMBERS_MAX && keys[key].members[count].name != nullptr; count++) {
         struct member member = keys[key].members[count];
         numbers[count] = (struct config_number){member.name, number_of(config, member)};
     }
@@ -474,7 +474,7 @@ const char *config_key_value(const struct config *config,
                              enum config_key key,
                              char *text)
 {
-    ASSERT((node != NULL) == (keys[key].section == CONFIG_SECTION_NODE));
+    ASSERT((node != nullptr) == (keys[key].section == CONFIG_SECTION_NODE));
     char first[UNITS_TEXT_BYTES];
     char second[UNITS_TEXT_BYTES];
     switch (keys[key].kind) {
@@ -502,7 +502,7 @@ const char *config_key_value(const struct config *config,
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%s", node->data);
         break;
     case VALUE_SPEC:
-        (void)snprintf(text, CONFIG_VALUE_BYTES, "%s", node != NULL ? node->spec : config->spec);
+        (void)snprintf(text, CONFIG_VALUE_BYTES, "%s", node != nullptr ? node->spec : config->spec);
         break;
     case VALUE_DURABILITY:
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%s",

@@ -33,7 +33,7 @@ const char *config_text_encoding(const char *text, uint32_t text_bytes)
     /* In UTF-16 one of the two bytes of an ASCII character is 0, and most characters are ASCII. */
     if (text_bytes < 4 || zeros[0] + zeros[1] < text_bytes / 4 ||
         (zeros[0] > 0) == (zeros[1] > 0)) {
-        return NULL;
+        return nullptr;
     }
     return zeros[1] > 0 ? "UTF-16LE" : "UTF-16BE";
 }
@@ -41,7 +41,7 @@ const char *config_text_encoding(const char *text, uint32_t text_bytes)
 int config_text_check_encoding(struct config_slice text, const char *path, struct fault *fault)
 {
     const char *encoding = config_text_encoding(text.text, text.bytes);
-    if (encoding == NULL) {
+    if (encoding == nullptr) {
         return 0;
     }
     fault_set(fault, FAULT_USAGE,
@@ -218,7 +218,7 @@ bool config_text_next(struct config_text *text, struct config_line *line)
         text->rest = from(rest, windows ? 2 : rest.bytes > 0);
         text->line++;
         *line = (struct config_line){.kind = CONFIG_LINE_INVALID, .whole = all};
-        if (all.bytes > 0 && memchr(all.text, '\0', all.bytes) != NULL) {
+        if (all.bytes > 0 && memchr(all.text, '\0', all.bytes) != nullptr) {
             line->error = "a NUL byte: this is not a text file, or a crash has damaged it";
             return true;
         }

@@ -33,11 +33,11 @@ struct config_line {
     /* The value as programs up to commit 500b0a7 read it: quotes and # are parts of it. There are
      * logs in folders with such names. */
     struct config_slice legacy;
-    const char *error; /* What is wrong with the line or with the value; NULL: nothing. */
+    const char *error; /* What is wrong with the line or with the value; nullptr: nothing. */
 };
 
 /* If the text is UTF-16 or UTF-32, which are not supported, returns iconv's name for the encoding.
- * It is recognised by its byte order mark or by its zero bytes. Otherwise returns NULL. */
+ * It is recognised by its byte order mark or by its zero bytes. Otherwise returns nullptr. */
 const char *config_text_encoding(const char *text, uint32_t text_bytes);
 
 /* Refuse such a text, which `path` names. Returns 0, or -EINVAL with the fault set. */

@@ -36,11 +36,11 @@ static void put_values(JNIEnv *env, jlongArray out, const uint64_t *values, size
     (*env)->SetLongArrayRegion(env, out, 0, (jsize)(bytes / sizeof *values), (const jlong *)values);
 }
 
-/* Returns NULL with a pending exception if the heap is full. */
+/* Returns nullptr with a pending exception if the heap is full. */
 static jbyteArray new_bytes(JNIEnv *env, const void *data, size_t bytes)
 {
     jbyteArray array = (*env)->NewByteArray(env, (jsize)bytes);
-    if (array != NULL) {
+    if (array != nullptr) {
         (*env)->SetByteArrayRegion(env, array, 0, (jsize)bytes, data);
     }
     return array;
@@ -58,12 +58,12 @@ static void release_texts(JNIEnv *env, jbyteArray array, jbyte *texts)
     (*env)->ReleaseByteArrayElements(env, array, texts, 0);
 }
 
-/* Take the next of several texts that each end with 0. Returns NULL for an empty one. */
+/* Take the next of several texts that each end with 0. Returns nullptr for an empty one. */
 static const char *take_text(const char **rest)
 {
     const char *text = *rest;
     *rest += strlen(text) + 1;
-    return text[0] == '\0' ? NULL : text;
+    return text[0] == '\0' ? nullptr : text;
 }
 
 /* ---- Without a client ---- */
@@ -81,8 +81,8 @@ jbyteArray Java_thole_Native_reasonName(JNIEnv *env, jclass type, jint reason)
 jint Java_thole_Native_groupOfKey(JNIEnv *env, jclass type, jbyteArray key, jint group_count)
 {
     size_t bytes = (size_t)(*env)->GetArrayLength(env, key);
-    void *data = (*env)->GetPrimitiveArrayCritical(env, key, NULL);
-    if (data == NULL) {
+    void *data = (*env)->GetPrimitiveArrayCritical(env, key, nullptr);
+    if (data == nullptr) {
         return 0; /* An exception is pending. */
     }
     uint32_t group = thole_group_of_key(data, bytes, (uint32_t)group_count);
@@ -93,8 +93,8 @@ jint Java_thole_Native_groupOfKey(JNIEnv *env, jclass type, jbyteArray key, jint
 jlong Java_thole_Native_fingerprint(JNIEnv *env, jclass type, jlong time_ns, jbyteArray record)
 {
     size_t bytes = (size_t)(*env)->GetArrayLength(env, record);
-    void *data = (*env)->GetPrimitiveArrayCritical(env, record, NULL);
-    if (data == NULL) {
+    void *data = (*env)->GetPrimitiveArrayCritical(env, record, nullptr);
+    if (data == nullptr) {
         return 0; /* An exception is pending. */
     }
     uint64_t fingerprint = thole_fingerprint((uint64_t)time_ns, data, bytes);
@@ -110,8 +110,8 @@ jlong Java_thole_Native_open(
     uint64_t values[6];
     (*env)->GetLongArrayRegion(env, numbers, 0, 6, (jlong *)values);
     jbyte *block =
-        (*env)->ExceptionCheck(env) ? NULL : (*env)->GetByteArrayElements(env, texts, NULL);
-    if (block == NULL) {
+        (*env)->ExceptionCheck(env) ? nullptr : (*env)->GetByteArrayElements(env, texts, nullptr);
+    if (block == nullptr) {
         return -ENOMEM;
     }
     struct thole_settings settings = {.size = sizeof settings,
@@ -131,7 +131,7 @@ jlong Java_thole_Native_open(
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
     release_texts(env, texts, block);
-    if (client == NULL) {
+    if (client == nullptr) {
         jsize bytes = (jsize)strnlen(error.text, (size_t)(*env)->GetArrayLength(env, why));
         (*env)->SetByteArrayRegion(env, why, 0, bytes, (const jbyte *)error.text);
         return -error.code;
@@ -156,8 +156,8 @@ jint Java_thole_Native_setFirst(JNIEnv *env, jclass type, jlong client, jlong se
 
 jint Java_thole_Native_setKey(JNIEnv *env, jclass type, jlong client, jbyteArray key)
 {
-    jbyte *text = (*env)->GetByteArrayElements(env, key, NULL);
-    if (text == NULL) {
+    jbyte *text = (*env)->GetByteArrayElements(env, key, nullptr);
+    if (text == nullptr) {
         return -ENOMEM;
     }
     int result = thole_set_key(pointer_of(client), (const char *)text);
@@ -255,7 +255,7 @@ void Java_thole_Native_sleep(JNIEnv *env, jclass type, jlong client, jint wake, 
     struct pollfd wanted[] = {{.fd = wake, .events = POLLIN},
                               {.fd = thole_fd(pointer_of(client)), .events = POLLIN}};
     const struct timespec limit = {wait_ns / NS_PER_SECOND, wait_ns % NS_PER_SECOND};
-    if (ppoll(wanted, 2, wait_ns < 0 ? NULL : &limit, NULL) > 0 && wanted[0].revents != 0) {
+    if (ppoll(wanted, 2, wait_ns < 0 ? nullptr : &limit, nullptr) > 0 && wanted[0].revents != 0) {
         eventfd_t count = 0;
         (void)eventfd_read(wake, &count);
     }
@@ -265,7 +265,7 @@ jbyteArray Java_thole_Native_beginLookup(JNIEnv *env, jclass type, jlong client)
 {
     struct thole_lookup lookup;
     bool is_due = thole_lookup_begin(pointer_of(client), &lookup);
-    return is_due ? new_bytes(env, &lookup, sizeof lookup) : NULL;
+    return is_due ? new_bytes(env, &lookup, sizeof lookup) : nullptr;
 }
 
 void Java_thole_Native_runLookup(JNIEnv *env, jclass type, jbyteArray state)
@@ -293,8 +293,8 @@ jint Java_thole_Native_appendTagged(
     JNIEnv *env, jclass type, jlong client, jbyteArray record, jlong offset, jlong tag)
 {
     size_t bytes = (size_t)(*env)->GetArrayLength(env, record);
-    void *data = (*env)->GetPrimitiveArrayCritical(env, record, NULL);
-    if (data == NULL) {
+    void *data = (*env)->GetPrimitiveArrayCritical(env, record, nullptr);
+    if (data == nullptr) {
         return -ENOMEM;
     }
     int result = offset < 0 ? thole_append(pointer_of(client), data, bytes, (uint64_t)tag)
@@ -316,13 +316,13 @@ jint Java_thole_Native_appendBatchTagged(JNIEnv *env,
                       offsetof(struct thole_data, bytes) == sizeof(jlong),
                   "the layout serves as the list of records");
     size_t count = (size_t)(*env)->GetArrayLength(env, layout) / 2;
-    struct thole_data *list = (*env)->GetPrimitiveArrayCritical(env, layout, NULL);
-    if (list == NULL) {
+    struct thole_data *list = (*env)->GetPrimitiveArrayCritical(env, layout, nullptr);
+    if (list == nullptr) {
         return -ENOMEM;
     }
     int result = -ENOMEM;
-    char *data = (*env)->GetPrimitiveArrayCritical(env, joined, NULL);
-    if (data != NULL) {
+    char *data = (*env)->GetPrimitiveArrayCritical(env, joined, nullptr);
+    if (data != nullptr) {
         for (size_t i = 0, at = 0; i < count; at += list[i++].bytes) {
             list[i].data = data + at;
         }
@@ -371,8 +371,9 @@ jint Java_thole_Native_addLoss(
 {
     uint64_t values[6];
     (*env)->GetLongArrayRegion(env, numbers, 0, 6, (jlong *)values);
-    jbyte *text = (*env)->ExceptionCheck(env) ? NULL : (*env)->GetByteArrayElements(env, why, NULL);
-    if (text == NULL) {
+    jbyte *text =
+        (*env)->ExceptionCheck(env) ? nullptr : (*env)->GetByteArrayElements(env, why, nullptr);
+    if (text == nullptr) {
         return -ENOMEM;
     }
     const struct thole_loss loss = {.size = sizeof loss,
@@ -421,7 +422,7 @@ jlong Java_thole_Native_openReader(JNIEnv *env, jclass type, jlong client, jlong
                                       .large = true,
                                       .stale = values[9] != 0,
                                       .accept_trimmed = values[10] != 0};
-    struct thole_reader *reader = NULL;
+    struct thole_reader *reader = nullptr;
     int result = thole_reader_open(pointer_of(client), &range, &reader);
     result = result != 0 ? result : thole_reader_expect(reader, values[8]);
     if (result != 0) {
@@ -433,16 +434,16 @@ jlong Java_thole_Native_openReader(JNIEnv *env, jclass type, jlong client, jlong
 
 jbyteArray Java_thole_Native_nextRecord(JNIEnv *env, jclass type, jlong reader, jlongArray out)
 {
-    const struct thole_item *item = NULL;
+    const struct thole_item *item = nullptr;
     const int result = thole_reader_next(pointer_of(reader), &item, THOLE_NO_POLL);
     if (result != 1) {
         put_values(env, out, &(uint64_t){(uint64_t)result}, sizeof(uint64_t));
-        return NULL;
+        return nullptr;
     }
     const uint64_t values[] = {item->offset,   item->term,    item->session,
                                item->sequence, item->time_ns, item->continues};
     put_values(env, out, values, sizeof values);
-    return (*env)->ExceptionCheck(env) ? NULL : new_bytes(env, item->data, item->bytes);
+    return (*env)->ExceptionCheck(env) ? nullptr : new_bytes(env, item->data, item->bytes);
 }
 
 jint Java_thole_Native_bounds(JNIEnv *env, jclass type, jlong reader, jlongArray out)
@@ -459,7 +460,7 @@ jbyteArray
 Java_thole_Native_explainReaderWait(JNIEnv *env, jclass type, jlong reader, jlong waited_ns)
 {
     const char *text = thole_reader_explain_wait(pointer_of(reader), (uint64_t)waited_ns);
-    return text == NULL ? NULL : new_text(env, text);
+    return text == nullptr ? nullptr : new_text(env, text);
 }
 
 void Java_thole_Native_closeReader(JNIEnv *env, jclass type, jlong reader)
@@ -472,8 +473,8 @@ void Java_thole_Native_closeReader(JNIEnv *env, jclass type, jlong reader)
 jlong Java_thole_Native_beginRequest(
     JNIEnv *env, jclass type, jlong client, jint verb, jbyteArray name, jlong value, jlong limit_ns)
 {
-    jbyte *text = (*env)->GetByteArrayElements(env, name, NULL);
-    if (text == NULL) {
+    jbyte *text = (*env)->GetByteArrayElements(env, name, nullptr);
+    if (text == nullptr) {
         return -ENOMEM;
     }
     const struct thole_query query = {.size = sizeof query,
@@ -481,7 +482,7 @@ jlong Java_thole_Native_beginRequest(
                                       .name = (const char *)text,
                                       .value = (uint64_t)value,
                                       .timeout_ns = (uint64_t)limit_ns};
-    struct thole_request *request = NULL;
+    struct thole_request *request = nullptr;
     int result = thole_request_begin(pointer_of(client), &query, &request);
     (*env)->ReleaseByteArrayElements(env, name, text, JNI_ABORT);
     return result != 0 ? result : handle_of(request);

@@ -68,7 +68,7 @@ void denial_explain(const struct denial *denial, struct key_choice keys, struct 
 {
     const struct seal_refusal *refusal = &denial->refusal;
     const char *path = keys.path;
-    const char *key = path == NULL ? "the key of this client" : "the first key of ";
+    const char *key = path == nullptr ? "the key of this client" : "the first key of ";
     switch (refusal->cause) {
     case SEAL_NOT_REFUSED:
         ASSERT(false);
@@ -80,13 +80,13 @@ void denial_explain(const struct denial *denial, struct key_choice keys, struct 
         fault_set(fault, FAULT_DENIED,
                   "unknown key: the nodes do not know %s%.200s. Add its line to the key file of "
                   "every node, or use a key that they have%s",
-                  key, path == NULL ? "" : path, key_file_variable_remark());
+                  key, path == nullptr ? "" : path, key_file_variable_remark());
         break;
     case SEAL_ROLE_TOO_LOW:
         fault_set(fault, FAULT_DENIED,
                   "role too low: this request needs the role %s, but the nodes give %s%.200s the "
                   "role %s. Use another key%s",
-                  key_role_names[refusal->needed], key, path == NULL ? "" : path,
+                  key_role_names[refusal->needed], key, path == nullptr ? "" : path,
                   key_role_names[refusal->granted], key_file_variable_remark());
         break;
     }

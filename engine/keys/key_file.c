@@ -95,7 +95,7 @@ static uint64_t stamp_of(const struct stat *status)
 uint64_t key_file_stamp(const char *path)
 {
     struct stat status;
-    return path != NULL && stat(path, &status) == 0 ? stamp_of(&status) : 0;
+    return path != nullptr && stat(path, &status) == 0 ? stamp_of(&status) : 0;
 }
 
 static int open_memory(struct key_file *file, struct fault *fault)
@@ -114,7 +114,7 @@ static int open_memory(struct key_file *file, struct fault *fault)
 
 void key_file_close(struct key_file *file)
 {
-    if (file->keys != NULL) {
+    if (file->keys != nullptr) {
         explicit_bzero(file->keys, sizeof *file->keys);
         explicit_bzero(file->text, file->text_bytes);
         mem_close(&file->mem);
@@ -148,7 +148,7 @@ static int refuse_unreadable(const char *path, int error, struct fault *fault)
         return -error;
     }
     const char *remedy = "";
-    bool is_service = getenv("INVOCATION_ID") != NULL && is_read_only(path); /* Of systemd. */
+    bool is_service = getenv("INVOCATION_ID") != nullptr && is_read_only(path); /* Of systemd. */
     if (error == EACCES && is_service) {
         remedy = ". A node's service needs it with the owner root:thole and the mode 0640. Any "
                  "other service needs its own key: run `thole key add metrics reader`, or the same "
@@ -292,13 +292,13 @@ int key_file_open_text(struct key_file *file, const char *text, struct fault *fa
 
 uint32_t key_file_required_protection(const struct key_file *file)
 {
-    return file->keys == NULL || file->keys->plain_role == NIC_ROLE_NODE ? 0 : PROTECTION_KEYS;
+    return file->keys == nullptr || file->keys->plain_role == NIC_ROLE_NODE ? 0 : PROTECTION_KEYS;
 }
 
 uint32_t key_file_initial_protection(const struct config *config)
 {
     const char *path = key_file_path(config);
-    if (path == NULL || key_file_is_lacking(config)) {
+    if (path == nullptr || key_file_is_lacking(config)) {
         return 0;
     }
     struct key_file file;

@@ -24,7 +24,7 @@ enum key_holder {
 
 struct key_file {
     struct mem mem;
-    struct seal_keys *keys; /* NULL: the file is not open. */
+    struct seal_keys *keys; /* nullptr: the file is not open. */
     char *text;
     uint32_t text_bytes;
     uint64_t stamp; /* key_file_stamp() of what was read. */
@@ -38,10 +38,10 @@ enum key_origin : uint8_t {
 
 struct key_choice {
     enum key_origin origin;
-    const char *path; /* NULL: keys are off, or the default has no folder to be in. */
+    const char *path; /* nullptr: keys are off, or the default has no folder to be in. */
 };
 
-/* What THOLE_KEYS says, else `[cluster] keys`, else the default. `config` may be NULL. */
+/* What THOLE_KEYS says, else `[cluster] keys`, else the default. `config` may be nullptr. */
 struct key_choice key_file_choose(const struct config *config);
 
 /* The path of that choice. */
@@ -50,8 +50,8 @@ const char *key_file_path(const struct config *config);
 /* Why the process cannot open this file, as an errno; or 0. */
 int key_file_try(const char *path);
 
-/* The file that a client begins with; NULL: it sends plain frames. It does so also if the default
- * file is missing or denied, because its nodes may have no keys, or accept plain frames. */
+/* The file that a client begins with; nullptr: it sends plain frames. It does so also if the
+ * default file is missing or denied, because its nodes may have no keys, or accept plain frames. */
 const char *key_file_client_path(const struct config *config);
 
 /* Whether a node with this configuration has neither a key file nor `none`. */
@@ -83,7 +83,7 @@ uint32_t key_file_initial_protection(const struct config *config);
 void key_file_fault_protection(const char *config_path, uint32_t node, struct fault *fault);
 
 /* A number that changes when the file is written, replaced, removed or gets other rights. It is 0
- * for a `path` of NULL. */
+ * for a `path` of nullptr. */
 uint64_t key_file_stamp(const char *path);
 
 #endif

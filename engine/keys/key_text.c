@@ -14,7 +14,7 @@ static_assert(KEY_NAME_MAX == 40, "KEY_NAME_FORM names it");
 
 const char *const key_role_names[] = {
     [NIC_ROLE_NONE] = "none",   [NIC_ROLE_READER] = "reader", [NIC_ROLE_WRITER] = "writer",
-    [NIC_ROLE_ADMIN] = "admin", [NIC_ROLE_NODE] = "node",     NULL,
+    [NIC_ROLE_ADMIN] = "admin", [NIC_ROLE_NODE] = "node",     nullptr,
 };
 
 struct parse {

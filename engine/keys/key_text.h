@@ -24,7 +24,7 @@
 #define KEY_NAME_FORM  "1 to 40 letters, digits or . _ - @"
 #define KEY_ROLE_FORM  "reader, writer, admin or node"
 
-/* By enum nic_role, and then NULL. */
+/* By enum nic_role, and then nullptr. */
 extern const char *const key_role_names[];
 
 /* Fill `keys`, whose `count` may be 0, and whose `own` is 0. `source` names the text in messages.

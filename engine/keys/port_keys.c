@@ -26,7 +26,7 @@ int port_keys_set(struct nic **nic,
 
 int port_keys_load(struct nic **nic, const char *path, struct port_owner owner, struct fault *fault)
 {
-    if (path == NULL) {
+    if (path == nullptr) {
         return 0;
     }
     struct key_file file;

@@ -22,7 +22,7 @@ MUST_USE int port_keys_set(struct nic **nic,
                            struct port_owner owner,
                            struct fault *fault);
 
-/* The same with the keys of a file. With a `path` of NULL it does nothing. */
+/* The same with the keys of a file. With a `path` of nullptr it does nothing. */
 MUST_USE int
 port_keys_load(struct nic **nic, const char *path, struct port_owner owner, struct fault *fault);
 

@@ -12,13 +12,13 @@ static struct damaged_range *find(struct damaged_ranges *damaged_ranges, uint64_
             return &damaged_ranges->list[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct damaged_range *find_or_add(struct damaged_ranges *damaged_ranges, uint64_t position)
 {
     struct damaged_range *range = find(damaged_ranges, position);
-    if (range == NULL && damaged_ranges->count < DAMAGED_RANGES_MAX) {
+    if (range == nullptr && damaged_ranges->count < DAMAGED_RANGES_MAX) {
         range = &damaged_ranges->list[damaged_ranges->count++];
         *range = (struct damaged_range){.position = position};
     }
@@ -66,7 +66,7 @@ void damaged_ranges_wait(struct damaged_ranges *damaged_ranges,
     ASSERT(position < end);
     drop_notes(damaged_ranges, position, end);
     struct damaged_range *range = find_or_add(damaged_ranges, position);
-    if (range != NULL) {
+    if (range != nullptr) {
         range->end = end;
         range->due_ns = due_ns;
         range->waits = true;
@@ -86,7 +86,7 @@ bool damaged_ranges_first(const struct damaged_ranges *damaged_ranges, struct da
 void damaged_ranges_drop(struct damaged_ranges *damaged_ranges, uint64_t position)
 {
     struct damaged_range *range = find(damaged_ranges, position);
-    if (range != NULL) {
+    if (range != nullptr) {
         *range = damaged_ranges->list[--damaged_ranges->count];
     }
 }
@@ -96,7 +96,7 @@ void damaged_ranges_settle(struct damaged_ranges *damaged_ranges,
                            uint64_t since_ns)
 {
     const struct damaged_range *range = find(damaged_ranges, position);
-    if (range != NULL && range->due_ns <= since_ns) {
+    if (range != nullptr && range->due_ns <= since_ns) {
         damaged_ranges_drop(damaged_ranges, position);
     }
 }

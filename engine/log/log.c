@@ -91,7 +91,7 @@ uint8_t *log_reserve(struct log *log, uint64_t position, uint32_t bytes, uint64_
     ASSERT(position >= log->end_position);
     uint64_t end = position + bytes;
     if (end > durable_position + log->ring_bytes) {
-        return NULL;
+        return nullptr;
     }
     if (end > log->ring_bytes && log->resident_position < end - log->ring_bytes) {
         log->resident_position = end - log->ring_bytes;
@@ -193,7 +193,7 @@ void log_trim(struct log *log, const struct log_start *start)
     ASSERT(start->position <= log->end_position);
     if (start->offset > log->start.offset) {
         const struct log_entry *last = log_entry(log, log_index_of_offset(log, start->offset - 1));
-        log->trimmed_wall_ns = last != NULL ? last->time_ns : UINT64_MAX;
+        log->trimmed_wall_ns = last != nullptr ? last->time_ns : UINT64_MAX;
     }
     log->start = *start;
     if (log->known_index <= start->last.index) {
@@ -204,7 +204,7 @@ void log_trim(struct log *log, const struct log_start *start)
 const struct log_entry *log_entry(const struct log *log, uint64_t index)
 {
     if (index < log->known_index || index > log->last.index) {
-        return NULL;
+        return nullptr;
     }
     return &log->entries[index & log->entry_mask];
 }
@@ -212,8 +212,8 @@ const struct log_entry *log_entry(const struct log *log, uint64_t index)
 const uint8_t *log_bytes(const struct log *log, uint64_t index)
 {
     const struct log_entry *entry = log_entry(log, index);
-    if (entry == NULL || entry->position < log->resident_position) {
-        return NULL;
+    if (entry == nullptr || entry->position < log->resident_position) {
+        return nullptr;
     }
     return log_slot(log, entry->position);
 }
@@ -232,7 +232,7 @@ bool log_end_at(const struct log *log, uint64_t index, struct log_end *end)
         return true;
     }
     const struct log_entry *entry = log_entry(log, index);
-    if (entry == NULL) {
+    if (entry == nullptr) {
         return false;
     }
     *end = (struct log_end){.last = {.term = entry->term, .index = index},
@@ -248,13 +248,13 @@ static struct log_cursor start_cursor(const struct log *log)
                                .first_offset = log->start.offset};
 }
 
-/* The first entry in the log that begins in this stride, or NULL if there is none. */
+/* The first entry in the log that begins in this stride, or nullptr if there is none. */
 static const struct log_cursor *stride_cursor(const struct log *log, uint64_t stride)
 {
     const struct log_cursor *cursor = &log->strides[stride % log->stride_count];
     bool is_valid = cursor->index != 0 && cursor->position / log->stride_bytes == stride &&
                     cursor->position >= log->start.position;
-    return is_valid ? cursor : NULL;
+    return is_valid ? cursor : nullptr;
 }
 
 enum cursor_key { BY_INDEX, BY_OFFSET, BY_TIME };
@@ -270,15 +270,15 @@ static struct log_cursor find_cursor(const struct log *log, uint64_t key, enum c
     while (low <= high) {
         uint64_t middle = low + (high - low) / 2;
         const struct log_cursor *cursor = stride_cursor(log, middle);
-        uint64_t found_key = cursor == NULL    ? UINT64_MAX
+        uint64_t found_key = cursor == nullptr ? UINT64_MAX
                              : by == BY_TIME   ? cursor->time_ns
                              : by == BY_OFFSET ? cursor->first_offset
                                                : cursor->index;
-        if (cursor == NULL && middle == log->start.position / log->stride_bytes) {
+        if (cursor == nullptr && middle == log->start.position / log->stride_bytes) {
             found_key = 0;
         }
         if (found_key <= key) {
-            found = cursor == NULL ? found : *cursor;
+            found = cursor == nullptr ? found : *cursor;
             low = middle + 1;
         } else if (middle == 0) {
             break;
@@ -311,7 +311,7 @@ struct log_cursor log_find_position(const struct log *log, uint64_t position)
     uint64_t low = log->start.position / log->stride_bytes;
     for (uint64_t stride = position / log->stride_bytes; stride >= low; stride--) {
         const struct log_cursor *cursor = stride_cursor(log, stride);
-        if (cursor != NULL && cursor->position <= position) {
+        if (cursor != nullptr && cursor->position <= position) {
             return *cursor;
         }
         if (stride == 0) {
@@ -326,7 +326,7 @@ bool log_next_cursor(const struct log *log, uint64_t position, struct log_cursor
     uint64_t high = log->end_position / log->stride_bytes;
     for (uint64_t stride = position / log->stride_bytes + 1; stride <= high; stride++) {
         const struct log_cursor *found = stride_cursor(log, stride);
-        if (found != NULL) {
+        if (found != nullptr) {
             *cursor = *found;
             return true;
         }

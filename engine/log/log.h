@@ -75,7 +75,7 @@ struct log_disk {
 void log_begin(struct log *log, const struct log_start *start, struct log_disk disk);
 
 /* Get the memory of [position, position + bytes), to write an entry there. `position` must not be
- * below end_position. Returns NULL if the entries that the memory holds are not all below
+ * below end_position. Returns nullptr if the entries that the memory holds are not all below
  * `durable_position`. */
 uint8_t *log_reserve(struct log *log, uint64_t position, uint32_t bytes, uint64_t durable_position);
 
@@ -96,10 +96,10 @@ void log_truncate(struct log *log, const struct log_end *end);
 /* The log now begins at `start`. */
 void log_trim(struct log *log, const struct log_start *start);
 
-/* An entry without its bytes. Returns NULL if it is too old or above the last one. */
+/* An entry without its bytes. Returns nullptr if it is too old or above the last one. */
 const struct log_entry *log_entry(const struct log *log, uint64_t index);
 
-/* The bytes of an entry. Returns NULL if they are no longer in memory. */
+/* The bytes of an entry. Returns nullptr if they are no longer in memory. */
 const uint8_t *log_bytes(const struct log *log, uint64_t index);
 uint8_t *log_slot(const struct log *log, uint64_t position);
 

@@ -20,14 +20,14 @@ const struct reader_position *positions_find(const struct positions *positions,
     uint32_t slot = positions_slot(positions, reader);
     bool is_found =
         slot < positions->count && reader_compare(&positions->readers[slot], reader) == 0;
-    return is_found ? &positions->readers[slot] : NULL;
+    return is_found ? &positions->readers[slot] : nullptr;
 }
 
 bool positions_set(struct positions *positions, const struct reader_position *reader)
 {
     uint32_t slot = positions_slot(positions, reader);
     struct reader_position *at = positions->readers + slot;
-    if (positions_find(positions, reader) == NULL) {
+    if (positions_find(positions, reader) == nullptr) {
         if (positions->count == READERS_MAX) {
             return false;
         }
@@ -41,7 +41,7 @@ void positions_remove(struct positions *positions, const struct reader_position 
 {
     uint32_t slot = positions_slot(positions, reader);
     struct reader_position *at = positions->readers + slot;
-    if (positions_find(positions, reader) != NULL) {
+    if (positions_find(positions, reader) != nullptr) {
         memmove(at, at + 1, (--positions->count - slot) * sizeof *at);
     }
 }

@@ -21,7 +21,7 @@ struct positions {
 /* The first slot whose name is not below that of `reader`. */
 uint32_t positions_slot(const struct positions *positions, const struct reader_position *reader);
 
-/* The stored position with the name of `reader`, or NULL. */
+/* The stored position with the name of `reader`, or nullptr. */
 const struct reader_position *positions_find(const struct positions *positions,
                                              const struct reader_position *reader);
 

@@ -31,13 +31,13 @@ void replicated_init(struct replicated_state *replicated, struct mem *mem)
     sessions_init(&replicated->sessions, mem);
 }
 
-/* Where segment `segment` begins, or NULL if that is unknown. */
+/* Where segment `segment` begins, or nullptr if that is unknown. */
 static const struct log_start *boundary_of(const struct replicated_state *replicated,
                                            uint64_t segment)
 {
     const struct log_start *at = &replicated->boundaries[segment % replicated->boundary_count];
     uint64_t from = segment * replicated->segment_bytes;
-    return at->position >= from && at->position < from + replicated->segment_bytes ? at : NULL;
+    return at->position >= from && at->position < from + replicated->segment_bytes ? at : nullptr;
 }
 
 /* Whether the row only stands in for a segment in which no log can begin. */
@@ -60,7 +60,7 @@ static void clear_boundaries(struct replicated_state *replicated,
         replicated->segment_bytes = origin->segment_bytes;
     }
     uint64_t segment = origin->start.position / origin->segment_bytes + 1;
-    for (; boundary_of(replicated, segment) != NULL; segment++) {
+    for (; boundary_of(replicated, segment) != nullptr; segment++) {
         replicated->boundaries[segment % count] = (struct log_start){0};
     }
 }
@@ -91,7 +91,7 @@ void replicated_begin(struct replicated_state *replicated, const struct replicat
     begin(replicated, origin);
     replicated->configurations[0] = (struct configuration){.core = origin->configuration};
     replicated->positions.count = 0;
-    bool is_valid = sessions_begin(&replicated->sessions, NULL, 0);
+    bool is_valid = sessions_begin(&replicated->sessions, nullptr, 0);
     ASSERT(is_valid);
 }
 
@@ -175,7 +175,7 @@ const struct configuration *
 replicated_configuration_before(const struct replicated_state *replicated)
 {
     return replicated->configuration_count < 2
-               ? NULL
+               ? nullptr
                : &replicated->configurations[replicated->configuration_count - 2];
 }
 
@@ -268,11 +268,11 @@ static void append_boundary(struct replicated_state *replicated, const struct en
 {
     uint64_t end = header->position + (uint64_t)header->pages * PAGE_BYTES;
     uint64_t segment = end / replicated->segment_bytes;
-    if (LIKELY(boundary_of(replicated, segment) != NULL)) {
+    if (LIKELY(boundary_of(replicated, segment) != nullptr)) {
         return;
     }
     if (header->position / replicated->segment_bytes < segment &&
-        boundary_of(replicated, segment - 1) == NULL) {
+        boundary_of(replicated, segment - 1) == nullptr) {
         replicated->boundaries[(segment - 1) % replicated->boundary_count] = (struct log_start){
             .position = header->position,
             .last = {.index = header->index},
@@ -341,9 +341,9 @@ void replicated_truncate(struct replicated_state *replicated,
     sessions_truncate(&replicated->sessions, last_index);
     for (uint64_t segment = position / replicated->segment_bytes;; segment++) {
         const struct log_start *at = boundary_of(replicated, segment);
-        if (at != NULL && at->last.index > last_index) {
+        if (at != nullptr && at->last.index > last_index) {
             replicated->boundaries[segment % replicated->boundary_count] = (struct log_start){0};
-        } else if (at == NULL) {
+        } else if (at == nullptr) {
             break;
         }
     }
@@ -379,20 +379,20 @@ bool replicated_restores_sessions(const struct replicated_state *replicated,
 }
 
 /* Where this log begins after an applied trim to `start`: there or, if the leader's segments have
- * another size, at the last boundary below. NULL: `start` contradicts this log. */
+ * another size, at the last boundary below. nullptr: `start` contradicts this log. */
 static const struct log_start *own_start(const struct replicated_state *replicated,
                                          const struct log_start *start)
 {
     uint64_t segment = start->position / replicated->segment_bytes;
     const struct log_start *at = boundary_of(replicated, segment);
-    if (at == NULL || is_covered(at) || segment > replicated->saved_segment) {
-        return NULL;
+    if (at == nullptr || is_covered(at) || segment > replicated->saved_segment) {
+        return nullptr;
     }
     bool is_equal = at->position == start->position && at->offset == start->offset &&
                     entry_id_compare(at->last, start->last) == 0;
     bool is_below = at->position < start->position && at->offset <= start->offset &&
                     at->last.index < start->last.index;
-    return is_equal || is_below ? at : NULL;
+    return is_equal || is_below ? at : nullptr;
 }
 
 bool replicated_apply(struct replicated_state *replicated, uint64_t index)
@@ -400,7 +400,7 @@ bool replicated_apply(struct replicated_state *replicated, uint64_t index)
     ASSERT(index >= replicated->applied_index);
     replicated->applied_index = index;
     const struct log_start *boundary = boundary_of(replicated, replicated->saved_segment + 1);
-    while (boundary != NULL && boundary->last.index <= index) {
+    while (boundary != nullptr && boundary->last.index <= index) {
         sessions_commit(&replicated->sessions, boundary->last.index);
         commit_positions(replicated, boundary->last.index);
         save_snapshot(replicated, boundary);
@@ -418,7 +418,7 @@ bool replicated_apply(struct replicated_state *replicated, uint64_t index)
             replicated->trimmed_position = start->position;
         }
         const struct log_start *own = own_start(replicated, start);
-        if (own != NULL && own->position > replicated->wanted_start.position) {
+        if (own != nullptr && own->position > replicated->wanted_start.position) {
             replicated->wanted_start = *own;
             has_moved = true;
         }
@@ -434,7 +434,7 @@ void replicated_discard(struct replicated_state *replicated, uint64_t index)
 {
     const struct log_start *next =
         replicated_boundary_above(replicated, replicated->wanted_start.position);
-    if (next != NULL && next->last.index <= min_u64(index, replicated->applied_index)) {
+    if (next != nullptr && next->last.index <= min_u64(index, replicated->applied_index)) {
         replicated->wanted_start = *next;
     }
 }
@@ -475,7 +475,7 @@ uint64_t replicated_room_position(const struct replicated_state *replicated)
 const struct replicated_snapshot *replicated_snapshot_due(const struct replicated_state *replicated)
 {
     return replicated->snapshot_head == replicated->snapshot_tail
-               ? NULL
+               ? nullptr
                : &replicated->snapshots[replicated->snapshot_head % SNAPSHOTS_PENDING_MAX];
 }
 
@@ -494,7 +494,7 @@ bool replicated_boundary_below(const struct replicated_state *replicated,
     uint64_t first = replicated->wanted_start.position / replicated->segment_bytes + 1;
     for (uint64_t segment = position / replicated->segment_bytes; segment >= first; segment--) {
         const struct log_start *at = boundary_of(replicated, segment);
-        if (at != NULL && at->position <= position && !is_covered(at)) {
+        if (at != nullptr && at->position <= position && !is_covered(at)) {
             *boundary = *at;
             return true;
         }
@@ -507,7 +507,7 @@ const struct log_start *replicated_boundary_above(const struct replicated_state 
 {
     uint64_t segment = position / replicated->segment_bytes + 1;
     const struct log_start *next = boundary_of(replicated, segment);
-    while (next != NULL && is_covered(next)) {
+    while (next != nullptr && is_covered(next)) {
         next = boundary_of(replicated, ++segment);
     }
     return next;
@@ -522,7 +522,7 @@ struct log_start replicated_boundary_before(const struct replicated_state *repli
     while (low < end) { /* The known boundaries have no gaps, and their offsets never fall. */
         uint64_t middle = low + (end - low) / 2;
         const struct log_start *at = boundary_of(replicated, middle);
-        if (at != NULL && at->offset <= offset) {
+        if (at != nullptr && at->offset <= offset) {
             last = at;
             low = middle + 1;
         } else {
@@ -572,7 +572,7 @@ const char *replicated_check(const uint8_t *entry, const struct entry_runs *runs
     const struct entry_header *header = entry_header_of(entry);
     switch ((enum entry_kind)header->kind) {
     case ENTRY_NOOP:
-        return header->body_bytes == 0 ? NULL : "a no-op with a body";
+        return header->body_bytes == 0 ? nullptr : "a no-op with a body";
     case ENTRY_CLIENT:
         if (header->body_bytes == 0) {
             return "a client entry without records";
@@ -585,13 +585,13 @@ const char *replicated_check(const uint8_t *entry, const struct entry_runs *runs
     case ENTRY_CONFIGURATION: {
         struct configuration configuration;
         return configuration_read(entry, &configuration)
-                   ? NULL
+                   ? nullptr
                    : "a configuration with a wrong length, invalid members or an unknown feature "
                      "level";
     }
     case ENTRY_POSITIONS: {
         struct positions positions;
-        return positions_read(entry, &positions) ? NULL : "invalid positions of readers";
+        return positions_read(entry, &positions) ? nullptr : "invalid positions of readers";
     }
     case ENTRY_TRIM: {
         uint8_t body[TRIM_BODY_BYTES];
@@ -600,7 +600,7 @@ const char *replicated_check(const uint8_t *entry, const struct entry_runs *runs
             return "a trim with a wrong length";
         }
         entry_body_read(entry, 0, body, header->body_bytes);
-        return trim_decode(body, header->body_bytes, &start) ? NULL : "an invalid trim";
+        return trim_decode(body, header->body_bytes, &start) ? nullptr : "an invalid trim";
     }
     }
     return "an unknown kind of entry";

@@ -156,7 +156,7 @@ uint64_t replicated_room_position(const struct replicated_state *replicated);
 /* The configuration in force, which is the last one appended. */
 const struct configuration *replicated_configuration(const struct replicated_state *replicated);
 
-/* The configuration to return to if the last one is truncated, or NULL if there is none. */
+/* The configuration to return to if the last one is truncated, or nullptr if there is none. */
 const struct configuration *
 replicated_configuration_before(const struct replicated_state *replicated);
 
@@ -179,7 +179,7 @@ uint32_t replicated_level(const struct replicated_state *replicated);
 /* The feature level of the last configuration, committed or not. */
 uint32_t replicated_last_level(const struct replicated_state *replicated);
 
-/* The next snapshot to write to disk, or NULL. replicated_snapshot_written() removes it from the
+/* The next snapshot to write to disk, or nullptr. replicated_snapshot_written() removes it from the
  * queue. */
 const struct replicated_snapshot *
 replicated_snapshot_due(const struct replicated_state *replicated);
@@ -195,7 +195,7 @@ MUST_USE bool replicated_boundary_below(const struct replicated_state *replicate
                                         uint64_t position,
                                         struct log_start *boundary);
 
-/* The first boundary in a later segment than that of `position`, or NULL. */
+/* The first boundary in a later segment than that of `position`, or nullptr. */
 const struct log_start *replicated_boundary_above(const struct replicated_state *replicated,
                                                   uint64_t position);
 
@@ -208,7 +208,7 @@ struct log_start replicated_boundary_before(const struct replicated_state *repli
 void trim_encode(const struct log_start *start, uint8_t body[TRIM_BODY_BYTES]);
 MUST_USE bool trim_decode(const uint8_t *body, uint32_t body_bytes, struct log_start *start);
 
-/* Check the body of an entry of any kind. Returns NULL, or what is wrong. `runs` is as in
+/* Check the body of an entry of any kind. Returns nullptr, or what is wrong. `runs` is as in
  * entry_run_next(). */
 const char *replicated_check(const uint8_t *entry, const struct entry_runs *runs);
 

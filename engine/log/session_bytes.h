@@ -44,7 +44,7 @@ uint32_t session_encode(const struct session *session, uint8_t bytes[SESSION_BYT
 /* Returns how many of `count` bytes the session has; 0: it is invalid. */
 uint32_t session_decode(struct session *session, const uint8_t *bytes, uint32_t count);
 
-/* Check the session records of an entry that has passed entry_check(). Returns NULL, or what is
+/* Check the session records of an entry that has passed entry_check(). Returns nullptr, or what is
  * wrong. `runs` is as in entry_run_next(). */
 const char *sessions_check(const uint8_t *entry, const struct entry_runs *runs);
 

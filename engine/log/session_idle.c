@@ -18,7 +18,7 @@ static uint16_t set_idle_from(struct sessions *sessions, struct session_user use
 {
     struct session_table *table = sessions->tail;
     const struct session *session = session_table_find(table, user.session);
-    if (session == NULL || session->name_bytes > 0 || session->owner != user.owner) {
+    if (session == nullptr || session->name_bytes > 0 || session->owner != user.owner) {
         return 0;
     }
     uint16_t place = session_table_use_place(table, session);
@@ -60,7 +60,7 @@ const struct session *sessions_longest_idle(const struct sessions *sessions, uin
 {
     uint16_t place = sessions->tail->uses[0].later;
     bool is_idle = place != 0 && idle_from_ns(sessions, place) <= now_ns;
-    return is_idle ? &sessions->tail->slots[SESSIONS_MAX + place - 1] : NULL;
+    return is_idle ? &sessions->tail->slots[SESSIONS_MAX + place - 1] : nullptr;
 }
 
 bool sessions_take_share(struct sessions *sessions, uint64_t index)

@@ -30,7 +30,7 @@ bool sessions_is_idle(const struct sessions *sessions,
                       const struct session *session,
                       uint64_t now_ns);
 
-/* The session that is idle for longest, or NULL. Those whose owners have left come first; with
+/* The session that is idle for longest, or nullptr. Those whose owners have left come first; with
  * `now_ns` 0 there are no others. */
 const struct session *sessions_longest_idle(const struct sessions *sessions, uint64_t now_ns);
 

@@ -55,7 +55,7 @@ void session_scan_before_change(struct session_scan *scan, uint64_t id, bool end
 {
     ASSERT(!session_scan_is_done(scan));
     const struct session *session = session_table_find(scan->table, id);
-    if (session == NULL) {
+    if (session == nullptr) {
         return;
     }
     visit_if_waiting(scan, (uint32_t)(session - scan->table->slots));

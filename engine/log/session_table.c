@@ -204,7 +204,7 @@ struct session *session_table_find(struct session_table *table, uint64_t id)
     while (link != 0 && table->slots[link - 1].id != id) {
         link = table->by_id.next[link - 1];
     }
-    return link == 0 ? NULL : &table->slots[link - 1];
+    return link == 0 ? nullptr : &table->slots[link - 1];
 }
 
 struct session *session_table_named(struct session_table *table,
@@ -222,7 +222,7 @@ struct session *session_table_named(struct session_table *table,
         }
         link = table->by_name.next[link - 1];
     }
-    return NULL;
+    return nullptr;
 }
 
 bool session_table_has_room(const struct session_table *table, bool named)
@@ -279,11 +279,11 @@ void session_table_insert(struct session_table *table,
 void session_table_revert(struct session_table *to, struct session_table *from, uint64_t id)
 {
     struct session *session = session_table_find(to, id);
-    if (session == NULL) {
+    if (session == nullptr) {
         return;
     }
     const struct session *old = session_table_find(from, id);
-    if (old != NULL && old->name_bytes == session->name_bytes &&
+    if (old != nullptr && old->name_bytes == session->name_bytes &&
         memcmp(old->name, session->name, sizeof old->name) == 0) {
         assign(to, session, old, from->restore_index[old - from->slots]);
     } else {

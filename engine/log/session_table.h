@@ -88,10 +88,10 @@ static inline uint32_t session_table_slot(const struct session_table *table, uin
     return number < table->named ? number : SESSIONS_MAX + number - table->named;
 }
 
-/* The session with this id, or NULL. */
+/* The session with this id, or nullptr. */
 struct session *session_table_find(struct session_table *table, uint64_t id);
 
-/* The session with this name, or NULL. Without a name: the unnamed session of `owner`. */
+/* The session with this name, or nullptr. Without a name: the unnamed session of `owner`. */
 struct session *session_table_named(struct session_table *table,
                                     const uint8_t *name,
                                     uint32_t name_bytes,

@@ -18,7 +18,7 @@ static void *run(void *context)
         (void)sem_wait(&worker->woken); /* After an interrupted wait there is nothing to compute. */
         seal_compute(worker->layer);
     }
-    return NULL;
+    return nullptr;
 }
 
 int handshake_thread_start(struct handshake_thread *worker, struct nic *layer, struct fault *fault)
@@ -26,10 +26,10 @@ int handshake_thread_start(struct handshake_thread *worker, struct nic *layer, s
     *worker = (struct handshake_thread){.layer = layer};
     int result = sem_init(&worker->woken, 0, 0);
     ASSERT(result == 0);
-    result = pthread_create(&worker->thread, NULL, run, worker);
+    result = pthread_create(&worker->thread, nullptr, run, worker);
     if (result != 0) {
         (void)sem_destroy(&worker->woken);
-        worker->layer = NULL;
+        worker->layer = nullptr;
         fault_set(fault, FAULT_ENVIRONMENT, "cannot start the thread that computes handshakes: %s",
                   strerror(result));
         return -result;
@@ -41,13 +41,13 @@ int handshake_thread_start(struct handshake_thread *worker, struct nic *layer, s
 
 void handshake_thread_stop(struct handshake_thread *worker)
 {
-    if (worker->layer == NULL) {
+    if (worker->layer == nullptr) {
         return;
     }
     atomic_store(&worker->leaves, true);
     wake(worker);
-    int result = pthread_join(worker->thread, NULL);
+    int result = pthread_join(worker->thread, nullptr);
     ASSERT(result == 0);
     (void)sem_destroy(&worker->woken);
-    worker->layer = NULL;
+    worker->layer = nullptr;
 }

@@ -24,7 +24,7 @@ static _Atomic uint64_t last_pause_ns;
 
 const char *const idle_mode_names[] = {
     [IDLE_AUTO] = "auto",   [IDLE_SPIN] = "spin",   [IDLE_YIELD] = "yield",
-    [IDLE_BLOCK] = "block", [IDLE_SLEEP] = "sleep", NULL,
+    [IDLE_BLOCK] = "block", [IDLE_SLEEP] = "sleep", nullptr,
 };
 #define MODE_COUNT (sizeof(idle_mode_names) / sizeof(idle_mode_names[0]) - 1)
 
@@ -111,7 +111,7 @@ void idle_avoid_waste(struct idle *idle, uint32_t cpu_count)
 void idle_resume(struct idle *idle, const struct idle *before)
 {
     idle->next_ns = UINT64_MAX;
-    if (before != NULL && before != idle) {
+    if (before != nullptr && before != idle) {
         idle->ownership = before->ownership;
         idle->budget = before->budget;
         idle->sharing = before->sharing;
@@ -137,7 +137,7 @@ static void idle_wait(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns, 
     idle->next_ns = idle->nap_end_ns;
     idle->wait_count++;
     /* The result does not matter, because the caller polls next in any case. */
-    (void)ppoll(idle->fds, idle->fd_count, forever ? NULL : &timeout, NULL);
+    (void)ppoll(idle->fds, idle->fd_count, forever ? nullptr : &timeout, nullptr);
 }
 
 static void idle_yield(struct idle *idle)

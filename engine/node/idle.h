@@ -62,7 +62,7 @@ enum idle_mode {
     IDLE_SLEEP, /* Sleep for up to IDLE_NAP_NS: on some hosts a guest's yield has no effect. */
 };
 
-extern const char *const idle_mode_names[]; /* Ends with NULL. */
+extern const char *const idle_mode_names[]; /* Ends with nullptr. */
 
 struct idle {
     enum idle_mode mode;
@@ -140,8 +140,8 @@ static inline void idle_prefer_sleep(struct idle *idle, bool prefers)
 }
 
 /* Call this if the thread did something else since the last step, so that the time does not count
- * as a pause. `before` is the loop that ran on this thread meanwhile, NULL if there was none: what
- * it learned about CPU time applies here, too. */
+ * as a pause. `before` is the loop that ran on this thread meanwhile, nullptr if there was none:
+ * what it learned about CPU time applies here, too. */
 void idle_resume(struct idle *idle, const struct idle *before);
 
 /* Call this at the end of each iteration. `work` is how much it did, and `log_or_client_work`

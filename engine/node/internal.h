@@ -68,7 +68,7 @@ MUST_USE bool node_disk_await(struct node *node);
 /* The replica was opened: print what differs from the configuration, and whether its log needs a
  * repair. */
 void node_report_open(struct node *node, uint64_t now_ns);
-/* The replica has failed with this negative errno. `fault` may be NULL. */
+/* The replica has failed with this negative errno. `fault` may be nullptr. */
 void node_report_failure(struct node *node, int result, const struct fault *fault);
 /* Call this after each poll of the replica, which returned `work`. */
 void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work);

@@ -15,7 +15,7 @@
 #define WATCH_NS 100000000u
 
 static struct {
-    const char *path; /* NULL: the node has no keys. */
+    const char *path; /* nullptr: the node has no keys. */
     FILE *out;
     pthread_mutex_t lock; /* Of `file`. A poll loop only tries it. */
     struct key_file file;
@@ -73,7 +73,7 @@ int key_watch_start(const struct config *cluster, FILE *out, struct fault *fault
 {
     watch.out = out;
     watch.path = key_file_path(cluster);
-    if (watch.path == NULL) {
+    if (watch.path == nullptr) {
         ASSERT(key_file_choose(cluster).origin == KEY_ORIGIN_OFF);
         fprintf(out,
                 "keys are off: any sender that reaches the node can read and change the log\n");
@@ -85,7 +85,7 @@ int key_watch_start(const struct config *cluster, FILE *out, struct fault *fault
     }
     print_keys(watch.file.keys);
     pthread_t thread;
-    result = pthread_create(&thread, NULL, watch_file, NULL);
+    result = pthread_create(&thread, nullptr, watch_file, nullptr);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot start the thread that watches the key file: %s",
                   strerror(result));
@@ -111,7 +111,7 @@ int key_watch_wrap(struct watched_port *port,
                    struct fault *fault)
 {
     *port = (struct watched_port){.nic = nic, .owner = owner};
-    if (watch.path == NULL) {
+    if (watch.path == nullptr) {
         return 0;
     }
     pthread_mutex_lock(&watch.lock);
@@ -157,8 +157,8 @@ bool key_watch_poll(struct watched_port *port, uint64_t now_ns, FILE *out)
 void key_watch_unwrap(struct watched_port *port)
 {
     handshake_thread_stop(&port->handshakes);
-    if (port->nic != NULL && seal_is_layer(port->nic)) {
+    if (port->nic != nullptr && seal_is_layer(port->nic)) {
         (void)seal_unwrap(port->nic);
     }
-    port->nic = NULL;
+    port->nic = nullptr;
 }

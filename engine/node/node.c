@@ -147,7 +147,7 @@ static void fill_replica_config(const struct node_config *config, struct replica
     replica->log_memory_bytes = NODE_LOG_MEMORY_BYTES;
     replica->seed = config->seed;
     replica->accept = config->accept;
-    replica->needs_permission = config->permission_path != NULL;
+    replica->needs_permission = config->permission_path != nullptr;
 }
 
 /* Host names enter the replicated configuration as typed. */
@@ -189,7 +189,7 @@ uint64_t node_resident_bytes(const struct config *cluster,
     bool has_huge_pages =
         port_bytes > 0 && huge_pages_check(port_bytes, -1, &(struct fault){0}) == 0;
     return node_memory_bytes(cluster, self) + (has_huge_pages ? 0 : port_bytes) +
-           (key_file_path(cluster) != NULL ? seal_clients_memory_bytes() : 0);
+           (key_file_path(cluster) != nullptr ? seal_clients_memory_bytes() : 0);
 }
 
 uint32_t node_frame_bytes_min(void)
@@ -203,7 +203,7 @@ static struct replica_host open_stats(struct node *node)
     struct node_stats_config stats = {
         .version = config->version,
         .commit = config->commit,
-        .device = config->cluster->durability == CONFIG_DSYNC ? &node->device : NULL,
+        .device = config->cluster->durability == CONFIG_DSYNC ? &node->device : nullptr,
         .idle = config->idle,
         .loop = &node->loop,
         .disk = node->disk,
@@ -250,7 +250,7 @@ static void place_loop(const struct node *node, struct poll_loop_config *loop)
     const struct node_config *config = &node->config;
     bool durable = config->cluster->durability == CONFIG_DSYNC;
     loop->exclusive_core =
-        poll_loop_cpu_is_own(config->cpu, config->shares_cpu, durable ? &node->device : NULL);
+        poll_loop_cpu_is_own(config->cpu, config->shares_cpu, durable ? &node->device : nullptr);
     bool may_move = config->cpu < 0 && node->loop_count == 1;
     loop->common_cpu = may_move ? polling_thread_common_cpu(node->device.interrupt_cpu) : -1;
     if (config->cpu >= 0 && config->idle == IDLE_AUTO) {
@@ -267,8 +267,8 @@ int node_create(struct node *node,
                 uint32_t loop_count,
                 struct fault *fault)
 {
-    ASSERT(config->self != NULL);
-    ASSERT(config->cluster->durability == CONFIG_MEMORY || config->log_path != NULL);
+    ASSERT(config->self != nullptr);
+    ASSERT(config->cluster->durability == CONFIG_MEMORY || config->log_path != nullptr);
     node->config = *config;
     node->loop_count = loop_count;
     node->out = config->out;
@@ -287,8 +287,8 @@ int node_create(struct node *node,
         .mem = &node->mem,
         .prepare = open_memory,
         .prepare_context = node,
-        .enter = node_has_eal(node) ? nic_dpdk_thread_enter : NULL,
-        .leave = node_has_eal(node) ? nic_dpdk_thread_leave : NULL,
+        .enter = node_has_eal(node) ? nic_dpdk_thread_enter : nullptr,
+        .leave = node_has_eal(node) ? nic_dpdk_thread_leave : nullptr,
     };
     poll_loop_init(&node->loop, &loop);
     result = poll_loop_create(&node->loop, fault);
@@ -353,7 +353,7 @@ void node_run(struct node *node)
     add_address_texts(node, &replica);
     replica.group_count = node->config.file->group_count;
     replica.disk_flushes = /* The delays of a slow disk overlap. */
-        node->config.slow == NULL && node->device.durability.means == DURABILITY_FLUSH;
+        node->config.slow == nullptr && node->device.durability.means == DURABILITY_FLUSH;
     /* A packet socket repeats for ever what a veth refuses. */
     replica.host = open_stats(node);
     replica.iterations = &node->loop.usage.iterations;
@@ -373,7 +373,7 @@ void node_run(struct node *node)
 void node_leave(struct node *node)
 {
     bool reads_log = !node_was_opened(node) || atomic_load(&node->repairing);
-    if (node->opened_disk != NULL && reads_log) {
+    if (node->opened_disk != nullptr && reads_log) {
         disk_cancel(node->opened_disk); /* The loop's thread may be reading the whole log. */
     }
     poll_loop_leave(&node->loop);
@@ -386,9 +386,9 @@ void node_close(struct node *node)
     if (node_is_opening(node)) {
         return; /* That thread may still use the memory. */
     }
-    bool closed = node->disk == NULL || disk_close_unless_busy(node->disk);
-    node->disk = closed ? NULL : node->disk;
-    if (node->mem.base != NULL && closed) {
+    bool closed = node->disk == nullptr || disk_close_unless_busy(node->disk);
+    node->disk = closed ? nullptr : node->disk;
+    if (node->mem.base != nullptr && closed) {
         mem_close(&node->mem);
     }
 }
@@ -403,7 +403,7 @@ bool node_was_opened(const struct node *node)
 uint64_t node_read_bytes(const struct node *node)
 {
     const struct disk *disk = node->opened_disk;
-    return disk != NULL ? atomic_load_explicit(&disk->transfer_bytes, memory_order_relaxed) : 0;
+    return disk != nullptr ? atomic_load_explicit(&disk->transfer_bytes, memory_order_relaxed) : 0;
 }
 
 void node_name_group(const struct node_config *config, struct fault *fault)

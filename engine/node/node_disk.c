@@ -47,7 +47,7 @@ static int open_uring(struct node *node, uint64_t locked_bytes, struct fault *fa
     bool locks = may_lock_memory(node, locked_bytes);
     struct disk_uring_config config = {.path = node->config.log_path,
                                        .access = DISK_ACCESS_WRITE,
-                                       .region = locks ? node->mem.base : NULL,
+                                       .region = locks ? node->mem.base : nullptr,
                                        .region_bytes = node->mem.bytes};
     return disk_uring_open(&node->disk, &node->mem, &config, fault);
 }
@@ -86,9 +86,9 @@ int node_disk_open(struct node *node, uint64_t locked_bytes, struct fault *fault
 {
     bool durable = node->config.cluster->durability == CONFIG_DSYNC;
     int result = durable ? open_file(node, locked_bytes, fault) : open_memory_disk(node, fault);
-    if (result == 0 && node->config.slow != NULL) {
+    if (result == 0 && node->config.slow != nullptr) {
         struct disk_slow_config config = {.below = node->disk, .settings = node->config.slow};
-        struct disk *slow = NULL;
+        struct disk *slow = nullptr;
         result = disk_slow_open(&slow, &node->mem, &config, fault);
         node->disk = result == 0 ? slow : node->disk;
     }
@@ -130,6 +130,6 @@ void node_disk_close(struct node *node)
         (void)disk_poll(node->disk, done, DISK_QUEUE_MAX);
     }
     if (disk_close_unless_busy(node->disk)) {
-        node->disk = NULL;
+        node->disk = nullptr;
     }
 }

@@ -55,7 +55,7 @@ static int open_disks(struct node_groups *groups, const struct node **failed, st
     }
     uint32_t naps = 0;
     uint32_t failed_count = 0;
-    *failed = NULL;
+    *failed = nullptr;
     for (const struct node *node = groups->nodes; node < groups->nodes + groups->count; node++) {
         for (; naps < OPEN_NAPS_MAX && node_is_opening(node); naps++) {
             clock_sleep_ns(NAP_NS);
@@ -63,10 +63,10 @@ static int open_disks(struct node_groups *groups, const struct node **failed, st
         int result = node_is_opening(node) ? 0 : node->opening.outcome.result;
         failed_count += result != 0;
         bool is_mistake = result == -EBUSY || result == -EXDEV; /* Of the operator. */
-        *failed = *failed == NULL && is_mistake ? node : *failed;
+        *failed = *failed == nullptr && is_mistake ? node : *failed;
     }
-    *failed = *failed == NULL && failed_count == groups->count ? groups->nodes : *failed;
-    if (*failed == NULL) {
+    *failed = *failed == nullptr && failed_count == groups->count ? groups->nodes : *failed;
+    if (*failed == nullptr) {
         return 0;
     }
     *fault = (*failed)->opening.outcome.fault;
@@ -76,7 +76,7 @@ static int open_disks(struct node_groups *groups, const struct node **failed, st
 /* A group without a disk gets no socket yet: an ended process that hangs may still have it. */
 static int open_ports(struct node_groups *groups, const struct node **failed, struct fault *fault)
 {
-    *failed = NULL;
+    *failed = nullptr;
     int result = node_device_open(groups->nodes, groups->count, fault);
     for (uint32_t i = 0; i < groups->count && result == 0; i++) {
         *failed = &groups->nodes[i];
@@ -98,7 +98,7 @@ int node_groups_start(struct node_groups *groups,
     if (count > 1) {
         idle_set_loop_count(count);
     }
-    const struct node *failed = NULL;
+    const struct node *failed = nullptr;
     int result = create_threads(groups, configs, &failed, fault);
     if (result == 0) {
         result = await_memory(groups, &failed, fault);
@@ -112,7 +112,7 @@ int node_groups_start(struct node_groups *groups,
         result = open_ports(groups, &failed, fault);
     }
     if (result != 0) {
-        if (failed != NULL) {
+        if (failed != nullptr) {
             node_name_group(&failed->config, fault);
         }
         (void)node_groups_stop(groups); /* No loop has used its disk. */
@@ -173,7 +173,7 @@ bool node_groups_stop(struct node_groups *groups)
     bool hangs = false;
     for (uint32_t i = 0; i < groups->count; i++) {
         struct node *node = &groups->nodes[i];
-        if (has_loop(node) && node->opened_disk != NULL) {
+        if (has_loop(node) && node->opened_disk != nullptr) {
             hangs = true;
             node->stop.result = node->stop.result != 0 ? node->stop.result : -ETIMEDOUT;
         } else if (node->has_thread) {

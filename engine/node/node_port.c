@@ -84,7 +84,7 @@ static bool is_socket(const struct node *node)
 
 bool node_has_eal(const struct node *node)
 {
-    return !is_socket(node) || node->config.pcap != NULL;
+    return !is_socket(node) || node->config.pcap != nullptr;
 }
 
 /* Later threads inherit the policy. A kernel without NUMA refuses it, and needs none. */
@@ -194,7 +194,7 @@ int node_port_open(struct node *node, struct fault *fault)
     if (!is_socket(node) && nic_dpdk_port_facts(node->nic).shares_address) {
         mark_port(node, NODE_MARK_SHARED);
     }
-    if (result == 0 && node->config.pcap != NULL) {
+    if (result == 0 && node->config.pcap != nullptr) {
         result = nic_dpdk_capture_open(&node->capture, node->nic, node->config.pcap, fault);
     }
     const struct port_owner owner = {node->config.cluster->cluster, node->config.self->id};
@@ -454,20 +454,20 @@ static void print_capture(const struct node *node, const struct capture_report *
 
 void node_port_close(struct node *node)
 {
-    if (node->nic == NULL) {
+    if (node->nic == nullptr) {
         return;
     }
     if (node_was_opened(node)) {
         print_counters(node, node->out);
     }
-    if (node->capture != NULL) {
+    if (node->capture != nullptr) {
         struct capture_report report;
         nic_dpdk_capture_close(node->capture, node->nic, &report);
-        node->capture = NULL;
+        node->capture = nullptr;
         print_capture(node, &report, node->out);
     }
     unmark_port(node);
     key_watch_unwrap(&node->keyed);
     nic_close(node->nic);
-    node->nic = NULL;
+    node->nic = nullptr;
 }

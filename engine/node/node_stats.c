@@ -98,7 +98,7 @@ struct replica_host node_stats_init(struct node_stats *stats,
 {
     struct host host;
     const struct disk_device device =
-        config->device != NULL ? *config->device : (struct disk_device){0};
+        config->device != nullptr ? *config->device : (struct disk_device){0};
     host_read(&host);
     *stats = (struct node_stats){.config = *config};
     struct report *report = &stats->report;
@@ -110,7 +110,7 @@ struct replica_host node_stats_init(struct node_stats *stats,
     report_set_text(report, REPORT_disk_device, device.name);
     report_set_text(report, REPORT_disk_write_cache, device.write_cache);
     report_set_text(report, REPORT_disk_durable_by,
-                    config->device != NULL ? durability_name(device.durability.means) : NULL);
+                    config->device != nullptr ? durability_name(device.durability.means) : nullptr);
     report_set_text(report, REPORT_loop_idle, idle_mode_name(config->idle));
     report_set(report, REPORT_host_cpus, host.cpu_count);
     report_set(report, REPORT_host_id, read_host_id());

@@ -18,7 +18,7 @@
 struct node_stats_config {
     const char *version;
     const char *commit;
-    const struct disk_device *device; /* NULL: the log is in memory. */
+    const struct disk_device *device; /* nullptr: the log is in memory. */
     enum idle_mode idle;
     const struct poll_loop *loop;
     const struct disk *disk;

@@ -21,13 +21,13 @@ static void *open_disk(void *context)
     struct node_opening *opening = &node->opening;
     const struct node_config *config = &node->config;
     struct node_cause cause = {0};
-    cause.result = config->find_log != NULL ? config->find_log(config, &cause.fault) : 0;
+    cause.result = config->find_log != nullptr ? config->find_log(config, &cause.fault) : 0;
     if (cause.result == 0) {
         cause.result = node_disk_open(node, opening->locked_bytes, &cause.fault);
     }
     opening->outcome = cause;
     atomic_store(&opening->is_in_progress, false);
-    return NULL;
+    return nullptr;
 }
 
 void node_begin_opening(struct node *node)
@@ -36,9 +36,9 @@ void node_begin_opening(struct node *node)
     opening->since_ns = clock_now_ns();
     atomic_store(&opening->is_in_progress, true);
     pthread_t thread;
-    if (node->config.find_log == NULL) {
+    if (node->config.find_log == nullptr) {
         (void)open_disk(node);
-    } else if (pthread_create(&thread, NULL, open_disk, node) == 0) {
+    } else if (pthread_create(&thread, nullptr, open_disk, node) == 0) {
         (void)pthread_setname_np(thread, "thole-open");
         (void)pthread_detach(thread);
     } else {
@@ -75,13 +75,13 @@ static void watch_opening(struct node *node)
         }
         return;
     }
-    if (outcome->result == 0 && node->keyed.nic == NULL) {
+    if (outcome->result == 0 && node->keyed.nic == nullptr) {
         outcome->result = node_port_open(node, &outcome->fault);
     }
     node->stop = *outcome;
     if (outcome->result == 0) {
         node_run(node);
-    } else if (!may_open_later(outcome->result) || node->disk != NULL) {
+    } else if (!may_open_later(outcome->result) || node->disk != nullptr) {
         node_leave(node);
     } else if (waited_ns >= RETRY_NS) {
         node_begin_opening(node);
@@ -111,7 +111,7 @@ static void watch_loop(struct node *node)
 
 void node_watch(struct node *node)
 {
-    if (node->opened_disk != NULL) {
+    if (node->opened_disk != nullptr) {
         watch_loop(node);
     } else if (!atomic_load(&node->shared->is_ending)) {
         watch_opening(node);

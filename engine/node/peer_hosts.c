@@ -52,7 +52,7 @@ uint64_t peer_hosts_poll(struct peer_hosts *hosts, struct replica *replica, uint
 {
     uint64_t hurry_count = host_watch_hurry_count(hosts->watch);
     for (uint32_t i = 0; i < hosts->config->node_count; i++) {
-        if (host_watch_name(hosts->watch, i) != NULL) {
+        if (host_watch_name(hosts->watch, i) != nullptr) {
             poll_host(hosts, replica, i);
         }
     }

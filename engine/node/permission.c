@@ -10,7 +10,7 @@
 
 void permission_look(struct permission *permission)
 {
-    if (permission->path != NULL) {
+    if (permission->path != nullptr) {
         atomic_store(&permission->is_given, access(permission->path, F_OK) == 0);
     }
 }

@@ -18,7 +18,7 @@ enum permission_notice {
 };
 
 struct permission {
-    const char *path; /* Borrowed. NULL: only a log from `thole format` begins a cluster. */
+    const char *path; /* Borrowed. nullptr: only a log from `thole format` begins a cluster. */
     FILE *out;
     _Atomic bool is_given;
     uint64_t awaited_ns;            /* Since when the replica waits for it; 0: it does not. */

@@ -43,7 +43,7 @@ static bool may_interrupt(const struct disk_device *disk, int cpu)
 bool poll_loop_cpu_is_own(int cpu, bool is_shared, const struct disk_device *disk)
 {
     ASSERT(cpu >= -1);
-    return cpu >= 0 && !is_shared && (disk == NULL || !may_interrupt(disk, cpu));
+    return cpu >= 0 && !is_shared && (disk == nullptr || !may_interrupt(disk, cpu));
 }
 
 void poll_loop_init(struct poll_loop *loop, const struct poll_loop_config *config)
@@ -61,9 +61,9 @@ uint32_t poll_loop_add_set(struct poll_loop *loop, const struct poll_loop_set *s
     ASSERT(set->task_count <= POLL_LOOP_TASKS_MAX);
     ASSERT(set->fd_count <= IDLE_FDS_MAX);
     for (uint32_t i = 0; i < set->task_count; i++) {
-        ASSERT(set->tasks[i].poll != NULL);
-        ASSERT(set->tasks[i].is_working != NULL);
-        ASSERT(set->tasks[i].deadline_ns != NULL);
+        ASSERT(set->tasks[i].poll != nullptr);
+        ASSERT(set->tasks[i].is_working != nullptr);
+        ASSERT(set->tasks[i].deadline_ns != nullptr);
     }
     loop->sets[loop->set_count] = *set;
     return loop->set_count++;
@@ -96,7 +96,7 @@ static int open_set(struct poll_loop *loop, uint32_t number, uint64_t now_ns)
     }
     for (uint32_t i = 0; i < set->task_count; i++) {
         struct poll_loop_task *task = &set->tasks[i];
-        int result = task->open != NULL ? task->open(task->context, now_ns, &loop->fault) : 0;
+        int result = task->open != nullptr ? task->open(task->context, now_ns, &loop->fault) : 0;
         if (result != 0) {
             return result;
         }
@@ -116,7 +116,7 @@ static int prepare(struct poll_loop *loop)
         return result;
     }
     const struct poll_loop_config *config = &loop->config;
-    return config->prepare != NULL ? config->prepare(config->prepare_context, &loop->fault) : 0;
+    return config->prepare != nullptr ? config->prepare(config->prepare_context, &loop->fault) : 0;
 }
 
 static int open_all(struct poll_loop *loop)
@@ -126,7 +126,7 @@ static int open_all(struct poll_loop *loop)
     for (uint32_t i = 0; i < loop->set_count && result == 0; i++) {
         result = open_set(loop, i, now_ns);
     }
-    if (result == 0 && loop->config.mem != NULL) {
+    if (result == 0 && loop->config.mem != nullptr) {
         mem_freeze(loop->config.mem);
     }
     return result;
@@ -137,7 +137,7 @@ static void close_all(struct poll_loop *loop)
     for (uint32_t i = 0; i < loop->set_count; i++) {
         for (uint32_t j = 0; j < loop->sets[i].task_count; j++) {
             struct poll_loop_task *task = &loop->sets[i].tasks[j];
-            if (task->close != NULL) {
+            if (task->close != nullptr) {
                 task->close(task->context);
             }
         }
@@ -159,17 +159,17 @@ static uint32_t poll_task(const struct poll_loop_task *task, struct iteration *i
     return done;
 }
 
-/* The task that leads, unless it is that of `index` or has the next turn anyway. Or NULL. */
+/* The task that leads, unless it is that of `index` or has the next turn anyway. Or nullptr. */
 static const struct poll_loop_task *find_waiting_leader(const struct poll_loop_set *set,
                                                         uint32_t index)
 {
     for (uint32_t ahead = 2; ahead < set->task_count; ahead++) {
         const struct poll_loop_task *task = &set->tasks[(index + ahead) % set->task_count];
-        if (task->leads != NULL && task->leads(task->context)) {
+        if (task->leads != nullptr && task->leads(task->context)) {
             return task;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void count_usage(struct poll_loop_usage *usage, uint64_t now_ns)
@@ -204,11 +204,11 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
         if (done == 0) {
             continue;
         }
-        if (set->tasks[i].outstanding != NULL) {
+        if (set->tasks[i].outstanding != nullptr) {
             idle_note_load(idle, now_ns, set->tasks[i].outstanding(set->tasks[i].context));
         }
         const struct poll_loop_task *leader = find_waiting_leader(set, i);
-        if (leader != NULL && done <= POLL_LOOP_LIGHT_WORK) {
+        if (leader != nullptr && done <= POLL_LOOP_LIGHT_WORK) {
             iteration.now_ns = clock_now_ns() - stopped_ns;
             (void)poll_task(leader, &iteration);
         }
@@ -221,11 +221,11 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
     uint64_t deadline_ns = UINT64_MAX;
     for (uint32_t i = 0; work == 0 && i < set->task_count; i++) {
         const struct poll_loop_task *task = &set->tasks[i];
-        ASSERT(task->deadline_ns != NULL);
+        ASSERT(task->deadline_ns != nullptr);
         uint64_t wanted_ns = task->deadline_ns(task->context);
         deadline_ns = min_u64(wanted_ns, deadline_ns);
     }
-    if (work == 0 && set->avoids_waste && set->tasks[0].commit_ns != NULL) {
+    if (work == 0 && set->avoids_waste && set->tasks[0].commit_ns != nullptr) {
         idle_note_commit(idle, set->tasks[0].commit_ns(set->tasks[0].context));
     }
     if (deadline_ns < UINT64_MAX - stopped_ns) {
@@ -241,13 +241,13 @@ static void stop_set(struct poll_loop *loop, uint32_t number)
 {
     struct poll_loop_set *set = &loop->sets[number];
     clock_run(&loop->clocks[number], clock_now_ns());
-    idle_resume(&loop->idles[number], NULL);
+    idle_resume(&loop->idles[number], nullptr);
     for (uint32_t i = 0; i < set->task_count; i++) {
         const struct poll_loop_task *task = &set->tasks[i];
-        while (task->prepare_stop != NULL && !task->prepare_stop(task->context)) {
+        while (task->prepare_stop != nullptr && !task->prepare_stop(task->context)) {
             poll_set(loop, number);
         }
-        if (task->stop != NULL) {
+        if (task->stop != nullptr) {
             task->stop(task->context);
         }
     }
@@ -258,7 +258,7 @@ static void stop_set(struct poll_loop *loop, uint32_t number)
         stopped = true;
         for (uint32_t i = 0; i < set->task_count; i++) {
             struct poll_loop_task *task = &set->tasks[i];
-            stopped = stopped && (task->is_stopped == NULL || task->is_stopped(task->context));
+            stopped = stopped && (task->is_stopped == nullptr || task->is_stopped(task->context));
         }
     }
     clock_stop(&loop->clocks[number], clock_now_ns());
@@ -267,7 +267,7 @@ static void stop_set(struct poll_loop *loop, uint32_t number)
 static void run(struct poll_loop *loop)
 {
     uint32_t current = POLL_LOOP_NONE;
-    const struct idle *before = NULL; /* That of the set that ran last. */
+    const struct idle *before = nullptr; /* That of the set that ran last. */
     while (true) {
         uint32_t wanted = atomic_load_explicit(&loop->wanted, memory_order_acquire);
         if (wanted != current) {
@@ -318,7 +318,7 @@ static bool wait_for_open(struct poll_loop *loop)
 
 static void run_tasks(struct poll_loop *loop)
 {
-    if (loop->config.enter != NULL) {
+    if (loop->config.enter != nullptr) {
         loop->config.enter();
     }
     loop->open_result = open_all(loop);
@@ -330,7 +330,7 @@ static void run_tasks(struct poll_loop *loop)
         }
     }
     close_all(loop);
-    if (loop->config.leave != NULL) {
+    if (loop->config.leave != nullptr) {
         loop->config.leave();
     }
     polling_thread_fini();
@@ -344,12 +344,12 @@ static void *thread_main(void *argument)
         run_tasks(loop);
     }
     set_stage(loop, POLL_LOOP_ENDED);
-    return NULL;
+    return nullptr;
 }
 
 int poll_loop_create(struct poll_loop *loop, struct fault *fault)
 {
-    int result = -pthread_create(&loop->thread, NULL, thread_main, loop);
+    int result = -pthread_create(&loop->thread, nullptr, thread_main, loop);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot create a thread for the replicas");
         return result;
@@ -379,7 +379,7 @@ enum poll_loop_stage poll_loop_stage(const struct poll_loop *loop)
 
 int poll_loop_join(struct poll_loop *loop)
 {
-    int result = pthread_join(loop->thread, NULL);
+    int result = pthread_join(loop->thread, nullptr);
     ASSERT(result == 0);
     return loop->open_result;
 }

@@ -26,24 +26,24 @@ struct poll_loop_task {
     void *context;
     int (*open)(void *context,
                 uint64_t now_ns,
-                struct fault *fault);                 /* 0 or -errno. May be NULL. */
+                struct fault *fault);                 /* 0 or -errno. May be nullptr. */
     uint32_t (*poll)(void *context, uint64_t now_ns); /* Returns the work done. */
     bool (*is_working)(const void *context);          /* Log or client work (idle policy). */
     uint64_t (*deadline_ns)(const void *context);     /* In the set's time; UINT64_MAX: none. */
-    /* The records that wait for their commit, for idle_note_load(). May be NULL. */
+    /* The records that wait for their commit, for idle_note_load(). May be nullptr. */
     uint64_t (*outstanding)(const void *context);
-    /* How long its latest commit took, as far as it knows. May be NULL. */
+    /* How long its latest commit took, as far as it knows. May be nullptr. */
     uint64_t (*commit_ns)(const void *context);
     /* Whether this task waits for the others of its set, as a leader waits for its followers. It is
-     * polled after each of them that did little work. May be NULL. */
+     * polled after each of them that did little work. May be nullptr. */
     bool (*leads)(const void *context);
-    /* Before stop() the task is polled until this returns true. May be NULL. */
+    /* Before stop() the task is polled until this returns true. May be nullptr. */
     bool (*prepare_stop)(void *context);
     /* After stop() the task is polled until is_stopped(), at most for POLL_LOOP_STOP_NS. Both may
-     * be NULL if the task needs no clean end. */
+     * be nullptr if the task needs no clean end. */
     void (*stop)(void *context);
     bool (*is_stopped)(const void *context);
-    void (*close)(void *context); /* May be NULL. */
+    void (*close)(void *context); /* May be nullptr. */
 };
 
 struct poll_loop_set {
@@ -60,13 +60,13 @@ struct poll_loop_config {
     bool shares_cpu;     /* Another loop polls on this CPU: yield to it between tasks. */
     int common_cpu;      /* idle_share_cpu(); -1: none. */
     bool exclusive_core; /* poll_loop_cpu_is_own(). The thread must also be pinned to one CPU. */
-    struct mem *mem;     /* To be frozen when all tasks are open; NULL: none. */
+    struct mem *mem;     /* To be frozen when all tasks are open; nullptr: none. */
     /* Called on the pinned thread first, so that it touches the memory that it will use. Returns 0
-     * or -errno. May be NULL. */
+     * or -errno. May be nullptr. */
     int (*prepare)(void *context, struct fault *fault);
     void *prepare_context;
     void (*enter)(
-        void); /* Called on the thread before the tasks open; leave() last. May be NULL. */
+        void); /* Called on the thread before the tasks open; leave() last. May be nullptr. */
     void (*leave)(void);
 };
 
@@ -153,8 +153,8 @@ MUST_USE int poll_loop_pin(int cpu);
 
 /* Whether a loop that is pinned to `cpu` has it for itself, as far as its process can know. -1: the
  * loop is not pinned. `is_shared`: another loop of the process may run there. `disk` has the log;
- * NULL: the log is in memory. If the disk may interrupt that CPU, the answer is no, because a loop
- * that spins there delays the disk's completions. */
+ * nullptr: the log is in memory. If the disk may interrupt that CPU, the answer is no, because a
+ * loop that spins there delays the disk's completions. */
 bool poll_loop_cpu_is_own(int cpu, bool is_shared, const struct disk_device *disk);
 
 #endif

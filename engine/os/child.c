@@ -22,7 +22,7 @@
 
 static const char *program_of(const struct child_config *config)
 {
-    return config->program != NULL ? config->program : config->argv[0];
+    return config->program != nullptr ? config->program : config->argv[0];
 }
 
 /* In the new process: install the streams and run the program. Returns errno if that fails. The
@@ -55,7 +55,7 @@ static int execute(const struct child_config *config, const int streams[STREAM_C
     }
     sigset_t none;
     (void)sigemptyset(&none);
-    (void)sigprocmask(SIG_SETMASK, &none, NULL);
+    (void)sigprocmask(SIG_SETMASK, &none, nullptr);
     /* execvp() does not change its arguments; its type is older than `const`. */
     (void)execvp(program_of(config), (char *const *)(uintptr_t)config->argv);
     return errno;
@@ -82,7 +82,7 @@ static int spawn(struct child *child, const struct child_config *config, const i
     }
     (void)close(report[0]);
     if (pid > 0 && error != 0) {
-        (void)waitpid(pid, NULL, 0);
+        (void)waitpid(pid, nullptr, 0);
     }
     child->pid = error == 0 ? pid : 0;
     return error;
@@ -94,17 +94,17 @@ static bool is_missing_from_path(const char *program)
 {
     char path[PATH_MAX];
     const char *folders = getenv("PATH");
-    return folders != NULL && strchr(program, '/') == NULL &&
+    return folders != nullptr && strchr(program, '/') == nullptr &&
            !file_search(folders, program, F_OK, path);
 }
 
 int child_start(struct child *child, const struct child_config *config, struct fault *fault)
 {
-    ASSERT(config->argv != NULL && config->argv[0] != NULL);
+    ASSERT(config->argv != nullptr && config->argv[0] != nullptr);
     *child = (struct child){.keeps_group = config->keeps_group};
     (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, the exit code would be lost. */
     int messages = STDERR_FILENO;
-    if (config->messages != NULL) {
+    if (config->messages != nullptr) {
         (void)snprintf(child->messages, sizeof child->messages, "%s", config->messages);
         messages = open(config->messages, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     }
@@ -127,7 +127,7 @@ int child_start(struct child *child, const struct child_config *config, struct f
     if (nothing >= 0) {
         (void)close(nothing);
     }
-    if (config->messages != NULL) {
+    if (config->messages != nullptr) {
         (void)close(messages);
     }
     if (error != 0) {

@@ -21,9 +21,9 @@
 
 /* A descriptor of 0 means "not given". The caller closes its own copies after child_start(). */
 struct child_config {
-    const char *const *argv; /* Ends with NULL. A program without `/` is searched in PATH. */
-    const char *program;     /* NULL: argv[0]. */
-    const char *messages;    /* A file to which stdout and stderr are appended; NULL: none. */
+    const char *const *argv; /* Ends with nullptr. A program without `/` is searched in PATH. */
+    const char *program;     /* nullptr: argv[0]. */
+    const char *messages;    /* A file to which stdout and stderr are appended; nullptr: none. */
     int input;               /* Its stdin; not given: /dev/null. */
     int output;              /* Its stdout; not given: `messages`, else the caller's stderr. */
     int errors;              /* Its stderr; likewise. */

@@ -22,9 +22,9 @@ void cpu_times_read(int file, struct cpu_times *times)
     ssize_t bytes = file >= 0 ? pread(file, text, sizeof(text) - 1, 0) : 0;
     if (bytes > 0) {
         text[bytes] = '\0';
-        char *rest = NULL;
+        char *rest = nullptr;
         times->ran_ns = strtoull(text, &rest, 10);
         times->waited_ns = strtoull(rest, &rest, 10);
-        times->turns = strtoull(rest, NULL, 10);
+        times->turns = strtoull(rest, nullptr, 10);
     }
 }

@@ -24,7 +24,7 @@ static void die(int number, siginfo_t *cause, void *unused)
     sigset_t own; /* ThreadSanitizer blocks all signals in a handler, despite SA_NODEFER. */
     (void)sigemptyset(&own);
     (void)sigaddset(&own, number);
-    (void)pthread_sigmask(SIG_UNBLOCK, &own, NULL);
+    (void)pthread_sigmask(SIG_UNBLOCK, &own, nullptr);
     (void)raise(number);
     /* The first process of a container is immune to that. If the signal came from a fault or from
      * abort(), these end it with a core dump after the return. */
@@ -46,8 +46,8 @@ void fatal_signals_add(void (*action)(void))
     action_count++;
     for (uint32_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         struct sigaction before;
-        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL) {
-            (void)sigaction(numbers[i], &handler, NULL);
+        if (sigaction(numbers[i], nullptr, &before) == 0 && before.sa_handler == SIG_DFL) {
+            (void)sigaction(numbers[i], &handler, nullptr);
         }
     }
 }

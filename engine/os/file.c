@@ -66,8 +66,8 @@ size_t file_read_end(char *text, size_t bytes, const char *path)
     while (count > 0 && (unsigned char)text[count - 1] <= ' ') {
         count--;
     }
-    const char *line_end = from > 0 ? memchr(text, '\n', count) : NULL;
-    if (line_end != NULL) {
+    const char *line_end = from > 0 ? memchr(text, '\n', count) : nullptr;
+    if (line_end != nullptr) {
         count -= (size_t)(line_end + 1 - text);
         memmove(text, line_end + 1, count);
     }
@@ -93,15 +93,15 @@ bool file_read_value(const char *name, char *value, size_t bytes, const char *fo
     char path[PATH_MAX];
     FORMAT_PATH(path, format);
     struct file_lines lines;
-    const char *colon = NULL;
+    const char *colon = nullptr;
     file_lines_open(&lines, "%s", path);
-    while (colon == NULL && file_lines_next(&lines)) {
-        colon = strncmp(lines.line, name, strlen(name)) == 0 ? strchr(lines.line, ':') : NULL;
+    while (colon == nullptr && file_lines_next(&lines)) {
+        colon = strncmp(lines.line, name, strlen(name)) == 0 ? strchr(lines.line, ':') : nullptr;
     }
     file_lines_close(&lines);
-    const char *text = colon != NULL ? colon + 1 + strspn(colon + 1, " \t") : "";
+    const char *text = colon != nullptr ? colon + 1 + strspn(colon + 1, " \t") : "";
     (void)snprintf(value, bytes, "%.*s", (int)bytes - 1, text);
-    return colon != NULL;
+    return colon != nullptr;
 }
 
 uint64_t file_read_number(uint64_t missing, const char *format, ...)
@@ -109,7 +109,7 @@ uint64_t file_read_number(uint64_t missing, const char *format, ...)
     char path[PATH_MAX];
     char text[NUMBER_BYTES];
     FORMAT_PATH(path, format);
-    return file_read(text, sizeof text, "%s", path) > 0 ? strtoull(text, NULL, 10) : missing;
+    return file_read(text, sizeof text, "%s", path) > 0 ? strtoull(text, nullptr, 10) : missing;
 }
 
 bool file_read_link(char *target, size_t bytes, const char *format, ...)
@@ -131,8 +131,8 @@ void file_lines_open(struct file_lines *lines, const char *format, ...)
 
 bool file_lines_next(struct file_lines *lines)
 {
-    if (lines->file == NULL || lines->count == FILE_LINES_MAX ||
-        fgets(lines->line, sizeof lines->line, lines->file) == NULL) {
+    if (lines->file == nullptr || lines->count == FILE_LINES_MAX ||
+        fgets(lines->line, sizeof lines->line, lines->file) == nullptr) {
         return false;
     }
     lines->count++;
@@ -142,15 +142,15 @@ bool file_lines_next(struct file_lines *lines)
 
 void file_lines_close(struct file_lines *lines)
 {
-    if (lines->file != NULL) {
+    if (lines->file != nullptr) {
         (void)fclose(lines->file);
     }
-    lines->file = NULL;
+    lines->file = nullptr;
 }
 
 bool file_search(const char *folders, const char *name, int mode, char path[PATH_MAX])
 {
-    while (folders != NULL && *folders != '\0') {
+    while (folders != nullptr && *folders != '\0') {
         size_t bytes = strcspn(folders, ":");
         if (bytes > 0 &&
             snprintf(path, PATH_MAX, "%.*s/%s", (int)bytes, folders, name) < PATH_MAX &&
@@ -174,8 +174,8 @@ int file_write_setting(const char *path, const char *text)
 
 int file_close_written(FILE *file)
 {
-    int error = file == NULL || ferror(file) != 0 ? (errno != 0 ? errno : EIO) : 0;
-    if (file != NULL && fclose(file) != 0) {
+    int error = file == nullptr || ferror(file) != 0 ? (errno != 0 ? errno : EIO) : 0;
+    if (file != nullptr && fclose(file) != 0) {
         return -errno;
     }
     errno = error != 0 ? error : errno;
@@ -307,14 +307,14 @@ int folder_open(struct folder *folder, const char *format, ...)
     char path[PATH_MAX];
     FORMAT_PATH(path, format);
     *folder = (struct folder){.entries = opendir(path)};
-    return folder->entries != NULL ? 0 : -errno;
+    return folder->entries != nullptr ? 0 : -errno;
 }
 
 bool folder_next(struct folder *folder)
 {
-    while (folder->entries != NULL && folder->count++ < FOLDER_ENTRIES_MAX) {
+    while (folder->entries != nullptr && folder->count++ < FOLDER_ENTRIES_MAX) {
         const struct dirent *entry = readdir(folder->entries);
-        if (entry == NULL) {
+        if (entry == nullptr) {
             break;
         }
         folder->name = entry->d_name;
@@ -327,10 +327,10 @@ bool folder_next(struct folder *folder)
 
 void folder_close(struct folder *folder)
 {
-    if (folder->entries != NULL) {
+    if (folder->entries != nullptr) {
         (void)closedir(folder->entries);
     }
-    folder->entries = NULL;
+    folder->entries = nullptr;
 }
 
 uint32_t folder_count(const char *prefix, const char *format, ...)

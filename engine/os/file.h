@@ -66,7 +66,7 @@ MUST_USE bool file_search(const char *folders, const char *name, int mode, char 
 /* Write `text` with one call into an existing file, as the kernel's settings require. */
 MUST_USE int file_write_setting(const char *path, const char *text);
 
-/* Close a stream, and report whether all writes to it succeeded. NULL is a failed fopen(). */
+/* Close a stream, and report whether all writes to it succeeded. nullptr is a failed fopen(). */
 MUST_USE int file_close_written(FILE *file);
 
 /* Make the entry of `path` in its folder durable, after it was created or renamed. */

@@ -26,7 +26,7 @@ static void change_mask(int how)
     for (uint32_t i = 0; i < ending_count; i++) {
         (void)sigaddset(&signals, endings[i]);
     }
-    (void)sigprocmask(how, &signals, NULL);
+    (void)sigprocmask(how, &signals, nullptr);
 }
 
 void first_process_catch_signals(void)
@@ -36,8 +36,8 @@ void first_process_catch_signals(void)
     }
     for (uint32_t i = 0; i < ending_count; i++) {
         struct sigaction before;
-        if (sigaction(endings[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN) {
-            (void)sigaction(endings[i], &(struct sigaction){.sa_handler = end}, NULL);
+        if (sigaction(endings[i], nullptr, &before) == 0 && before.sa_handler != SIG_IGN) {
+            (void)sigaction(endings[i], &(struct sigaction){.sa_handler = end}, nullptr);
         }
     }
     change_mask(SIG_UNBLOCK);

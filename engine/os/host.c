@@ -25,7 +25,7 @@ uint64_t host_capabilities(void)
 {
     char bits[HOST_TEXT_BYTES];
     file_read_value("CapEff:", bits, sizeof(bits), "/proc/self/status");
-    return strtoull(bits, NULL, 16);
+    return strtoull(bits, nullptr, 16);
 }
 
 uint64_t host_memlock_bytes(void)
@@ -85,7 +85,7 @@ uint32_t host_process_cpus(void)
     struct folder threads;
     folder_open(&threads, "/proc/self/task");
     while (folder_next(&threads)) {
-        if (sched_getaffinity((pid_t)strtol(threads.name, NULL, 10), sizeof(set), &set) == 0) {
+        if (sched_getaffinity((pid_t)strtol(threads.name, nullptr, 10), sizeof(set), &set) == 0) {
             CPU_OR(&all, &all, &set);
         }
     }
@@ -108,7 +108,7 @@ static uint32_t list_count(const char *list, long first, long last)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < HOST_CPUS_MAX && isdigit((unsigned char)*list); i++) {
-        char *end = NULL;
+        char *end = nullptr;
         long low = strtol(list, &end, 10);
         long high = low;
         if (*end == '-') {
@@ -137,8 +137,8 @@ uint32_t host_list_count(const char *list)
 static void interrupts_add(const char *line, unsigned long long sums[HOST_CPUS_MAX])
 {
     const char *cursor = strchr(line, ':');
-    for (uint32_t cpu = 0; cursor != NULL && cpu < HOST_CPUS_MAX; cpu++) {
-        char *end = NULL;
+    for (uint32_t cpu = 0; cursor != nullptr && cpu < HOST_CPUS_MAX; cpu++) {
+        char *end = nullptr;
         unsigned long long count = strtoull(cursor + 1, &end, 10);
         if (end == cursor + 1 || !isspace((unsigned char)*end)) {
             return;
@@ -154,7 +154,7 @@ int host_interrupt_cpu(const char *queue)
     struct file_lines lines;
     file_lines_open(&lines, "/proc/interrupts");
     while (file_lines_next(&lines)) {
-        if (strstr(lines.line, queue) != NULL) {
+        if (strstr(lines.line, queue) != nullptr) {
             interrupts_add(lines.line, sums);
         }
     }

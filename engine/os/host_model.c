@@ -17,7 +17,7 @@
 static bool has_word(const char *text, const char *word)
 {
     size_t bytes = strlen(word);
-    for (const char *at = strstr(text, word); at != NULL; at = strstr(at + bytes, word)) {
+    for (const char *at = strstr(text, word); at != nullptr; at = strstr(at + bytes, word)) {
         bool begins = at == text || at[-1] == ' ';
         if (begins && (at[bytes] == ' ' || at[bytes] == '\0')) {
             return true;
@@ -66,9 +66,10 @@ static bool dmi_names_a_guest(const struct host *host, const char *root)
     char product[HOST_TEXT_BYTES];
     file_read_line(product, sizeof product, DMI "/product_name", root);
     /* The product is the type of the instance, such as c7g.large or c8g.metal-24xl. */
-    bool is_guest = strcmp(host->vendor, "Amazon EC2") == 0 && strstr(product, ".metal") == NULL;
+    bool is_guest = strcmp(host->vendor, "Amazon EC2") == 0 && strstr(product, ".metal") == nullptr;
     for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++) {
-        is_guest |= strstr(host->vendor, signs[i]) != NULL || strstr(product, signs[i]) != NULL;
+        is_guest |=
+            strstr(host->vendor, signs[i]) != nullptr || strstr(product, signs[i]) != nullptr;
     }
     return is_guest;
 }
@@ -94,6 +95,6 @@ void host_read_model(struct host *host, const char *root)
         return;
     }
     file_read_value("CPU part", part, sizeof part, CPU_INFO, root);
-    name_arm_core(strtoul(implementer, NULL, 16), strtoul(part, NULL, 16), host->cpu);
+    name_arm_core(strtoul(implementer, nullptr, 16), strtoul(part, nullptr, 16), host->cpu);
     host->is_guest = dmi_names_a_guest(host, root) || device_tree_names_a_guest(root);
 }

@@ -57,7 +57,7 @@ static bool can_map(uint64_t count, uint64_t page_kib)
     size_t page_bytes = page_kib << 10;
     int size_flag = (int)((unsigned)__builtin_ctzll(page_bytes) << MAP_HUGE_SHIFT);
     uint8_t *pages =
-        mmap(NULL, count * page_bytes, PROT_READ | PROT_WRITE,
+        mmap(nullptr, count * page_bytes, PROT_READ | PROT_WRITE,
              MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE | MAP_HUGETLB | size_flag, -1, 0);
     if (pages == MAP_FAILED) {
         return false;
@@ -87,7 +87,7 @@ int huge_pages_check_in_turn(uint64_t bytes, int numa_node, struct fault *fault)
     struct folder sizes;
     folder_open(&sizes, MACHINE);
     while (!any_mapped && folder_next(&sizes)) {
-        uint64_t page_kib = strtoull(sizes.name + strcspn(sizes.name, "123456789"), NULL, 10);
+        uint64_t page_kib = strtoull(sizes.name + strcspn(sizes.name, "123456789"), nullptr, 10);
         if (page_kib > 0 && are_free(near, pages_for(bytes, page_kib), page_kib)) {
             any_free = true;
             any_mapped = can_map(pages_for(bytes, page_kib), page_kib);

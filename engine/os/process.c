@@ -33,22 +33,22 @@ struct process_status process_status(int64_t pid)
     char text[STAT_BYTES];
     file_read(text, sizeof text, "/proc/%lld/stat", (long long)pid);
     char *rest = strrchr(text, ')'); /* The command's name may contain any character. */
-    char *word = rest == NULL ? NULL : strtok_r(rest + 1, " ", &rest);
-    struct process_status status = {.exists = word != NULL};
-    for (uint32_t field = FIELD_STATE; word != NULL; field++) {
+    char *word = rest == nullptr ? nullptr : strtok_r(rest + 1, " ", &rest);
+    struct process_status status = {.exists = word != nullptr};
+    for (uint32_t field = FIELD_STATE; word != nullptr; field++) {
         if (field == FIELD_STATE) {
             status.has_ended = word[0] == 'Z' || word[0] == 'X';
             status.is_stopped = word[0] == 'T' || word[0] == 't';
         } else if (field == FIELD_PARENT) {
-            status.parent = (pid_t)strtol(word, NULL, 10);
+            status.parent = (pid_t)strtol(word, nullptr, 10);
         } else if (field == FIELD_CHILDREN_USER || field == FIELD_CHILDREN_SYSTEM) {
-            status.reaped_ticks += strtoull(word, NULL, 10);
+            status.reaped_ticks += strtoull(word, nullptr, 10);
         } else if (field == FIELD_START_TIME) {
-            status.start = strtoull(word, NULL, 10);
+            status.start = strtoull(word, nullptr, 10);
         } else if (field == FIELD_EXIT_CODE) {
-            status.exit_status = (int)strtol(word, NULL, 10);
+            status.exit_status = (int)strtol(word, nullptr, 10);
         }
-        word = strtok_r(NULL, " ", &rest);
+        word = strtok_r(nullptr, " ", &rest);
     }
     return status;
 }
@@ -92,9 +92,9 @@ int process_signal(struct process_id process, int number)
     /* SIGCONT comes first, because later it could cancel the stop for which LeakSanitizer waits
      * when the process exits. */
     if (number == SIGTERM) {
-        (void)pidfd_send_signal(fd, SIGCONT, NULL, 0);
+        (void)pidfd_send_signal(fd, SIGCONT, nullptr, 0);
     }
-    int result = pidfd_send_signal(fd, number, NULL, 0) == 0 ? 0 : -errno;
+    int result = pidfd_send_signal(fd, number, nullptr, 0) == 0 ? 0 : -errno;
     (void)close(fd);
     return result;
 }
@@ -160,7 +160,7 @@ static uint32_t kill_once(const uint64_t *inodes, uint32_t inode_count)
     struct folder all;
     folder_open(&all, "/proc");
     while (folder_next(&all)) {
-        pid_t pid = (pid_t)strtol(all.name, NULL, 10);
+        pid_t pid = (pid_t)strtol(all.name, nullptr, 10);
         if (pid <= 0 || !is_in(pid, inodes, inode_count) || is_at_or_above(pid, getpid())) {
             continue;
         }

@@ -33,7 +33,7 @@ struct hierarchy {
 static bool list_has(const char *list, const char *word)
 {
     size_t word_bytes = strlen(word);
-    for (const char *at = list; at != NULL; at = strchr(at, ',')) {
+    for (const char *at = list; at != nullptr; at = strchr(at, ',')) {
         at += *at == ',';
         if (strncmp(at, word, word_bytes) == 0 &&
             (at[word_bytes] == ',' || at[word_bytes] == '\0')) {
@@ -50,9 +50,9 @@ static bool hierarchy_parse(char *line, const char *controller, struct hierarchy
     const char *fields[MOUNT_FIELDS] = {0};
     uint32_t count = 0;
     uint32_t hyphen = 0;
-    char *rest = NULL;
-    for (char *field = strtok_r(line, " \n", &rest); field != NULL && count < MOUNT_FIELDS;
-         field = strtok_r(NULL, " \n", &rest)) {
+    char *rest = nullptr;
+    for (char *field = strtok_r(line, " \n", &rest); field != nullptr && count < MOUNT_FIELDS;
+         field = strtok_r(nullptr, " \n", &rest)) {
         hyphen = strcmp(field, "-") == 0 ? count : hyphen;
         fields[count++] = field;
     }
@@ -78,8 +78,8 @@ static bool group_find(const char *root, const struct hierarchy *in, char group[
     file_lines_open(&lines, "%s/proc/self/cgroup", root);
     while (!found && file_lines_next(&lines)) {
         char *controllers = strchr(lines.line, ':');
-        char *path = controllers == NULL ? NULL : strchr(controllers + 1, ':');
-        if (path == NULL) {
+        char *path = controllers == nullptr ? nullptr : strchr(controllers + 1, ':');
+        if (path == nullptr) {
             continue;
         }
         *path++ = '\0';
@@ -97,7 +97,7 @@ static const char *path_below(const char *group, const char *top)
     size_t top_bytes = strcmp(top, "/") == 0 ? 0 : strlen(top);
     bool is_below = strncmp(group, top, top_bytes) == 0 &&
                     (group[top_bytes] == '/' || group[top_bytes] == '\0');
-    return is_below && strstr(group, "/..") == NULL ? group + top_bytes : "";
+    return is_below && strstr(group, "/..") == nullptr ? group + top_bytes : "";
 }
 
 /* The group of this process, or one of its parents. */
@@ -126,7 +126,7 @@ hierarchy_visit(const char *root, const struct hierarchy *from, group_visitor *v
         group.is_parent = i > 0;
         visit(&group, context);
         char *last = strrchr(group.folder + top_bytes, '/');
-        if (last == NULL) {
+        if (last == nullptr) {
             return;
         }
         *last = '\0';
@@ -158,9 +158,9 @@ static void group_read(const char *root, const char *folder, bool is_v2, struct 
     if (!file_read_line(text, sizeof(text), "%s%s/%s", root, folder, name)) {
         return;
     }
-    char *period = NULL;
+    char *period = nullptr;
     int64_t time_us = strtoll(text, &period, 10); /* Without a quota: "max", or -1 in version 1. */
-    uint64_t period_us = is_v2 ? strtoull(period, NULL, 10)
+    uint64_t period_us = is_v2 ? strtoull(period, nullptr, 10)
                                : file_read_number(0, "%s%s/cpu.cfs_period_us", root, folder);
     if (time_us > 0 && period_us > 0) {
         quota->time_us = (uint64_t)time_us;
@@ -218,7 +218,7 @@ struct memory_limits {
 static void lower_to(const struct group *group, const char *name, uint64_t *bytes)
 {
     char text[NUMBERS_BYTES];
-    char *end = NULL;
+    char *end = nullptr;
     file_read_line(text, sizeof text, "%s%s/%s", group->root, group->folder, name);
     uint64_t limit = strtoull(text, &end, 10);
     *bytes = end != text ? min_u64(*bytes, limit) : *bytes;
@@ -240,7 +240,7 @@ static uint64_t read_kib_as_bytes(const char *root, const char *path, const char
 {
     char text[NUMBERS_BYTES];
     file_read_value(name, text, sizeof text, "%s%s", root, path);
-    return strtoull(text, NULL, 10) << 10;
+    return strtoull(text, nullptr, 10) << 10;
 }
 
 uint64_t quota_memory_bytes(const char *root)
@@ -260,7 +260,7 @@ static uint64_t read_anonymous_bytes(const struct group *group)
     file_lines_open(&lines, "%s%s/memory.stat", group->root, group->folder);
     while (file_lines_next(&lines)) {
         if (strncmp(lines.line, name, strlen(name)) == 0) {
-            bytes = strtoull(lines.line + strlen(name), NULL, 10);
+            bytes = strtoull(lines.line + strlen(name), nullptr, 10);
         }
     }
     file_lines_close(&lines);

@@ -72,7 +72,7 @@ static bool follower_finds_entry_violation(const struct raft *r, const struct ra
 
     return follower_committed_other(r, id) || follower_committed_other(r, previous) ||
            (verified && raft_term_of(r, id.index) != id.term) ||
-           (event->entry.configuration != NULL && id.index > r->configuration.index &&
+           (event->entry.configuration != nullptr && id.index > r->configuration.index &&
             max_u64(r->commit_index, event->entry.commit_index) < r->configuration.index);
 }
 
@@ -190,7 +190,7 @@ static enum raft_result follower_place_entry(struct raft *r, const struct raft_e
     if (id.index > r->terms.last_index + 1 || !follower_has(r, previous)) {
         return RAFT_REFUSED;
     }
-    if (UNLIKELY(id.index == 1) && event->entry.configuration != NULL &&
+    if (UNLIKELY(id.index == 1) && event->entry.configuration != nullptr &&
         !membership_accepts_first(r, event->entry.configuration)) {
         r->counters.members_differ++;
         return RAFT_REFUSED;

@@ -275,9 +275,10 @@ enum raft_result leader_propose(struct raft *r, const struct raft_event *event)
         if (!leader_may_create_entry(r)) {
             return RAFT_REFUSED;
         }
-        ASSERT((configuration != NULL) == (id.index == 1)); /* As CREATE_ENTRY requested. */
+        ASSERT((configuration != nullptr) == (id.index == 1)); /* As CREATE_ENTRY requested. */
         r->term_first_index = id.index;
-    } else if (!r->state.bootstrapped || (configuration != NULL && !leader_may_change_members(r))) {
+    } else if (!r->state.bootstrapped ||
+               (configuration != nullptr && !leader_may_change_members(r))) {
         return RAFT_REFUSED;
     }
     raft_log_append(r, id, configuration);

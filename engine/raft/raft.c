@@ -87,7 +87,7 @@ void raft_log_append(struct raft *r,
     ASSERT(id.term <= r->state.term);
     terms_append(&r->terms, id);
     r->state.entry_term = max_u64(r->state.entry_term, id.term);
-    if (UNLIKELY(configuration != NULL)) {
+    if (UNLIKELY(configuration != nullptr)) {
         membership_append(r, configuration, id.index);
     }
 }

@@ -244,10 +244,10 @@ struct raft_event {
             uint64_t commit_index;
             struct entry_id id;
             uint64_t previous_term; /* Of the entry before it in the leader's log. */
-            const struct raft_configuration *configuration; /* NULL: another kind of entry. */
+            const struct raft_configuration *configuration; /* nullptr: another kind of entry. */
         } entry;
         struct {
-            const struct raft_configuration *configuration; /* NULL: another kind of entry. */
+            const struct raft_configuration *configuration; /* nullptr: another kind of entry. */
         } propose;
         const struct raft_snapshot *snapshot; /* SNAPSHOT and SNAPSHOT_DURABLE. */
         const struct raft_report *report;

@@ -45,16 +45,16 @@ struct entry_id terms_at_most(const struct terms *terms, struct entry_id bound);
 /* terms_at() for an entry before the last run, by binary search. */
 uint64_t terms_search(const struct terms *terms, uint64_t index);
 
-/* The last run; NULL if there is none. */
+/* The last run; nullptr if there is none. */
 static inline const struct raft_term_run *terms_newest(const struct terms *terms)
 {
-    return LIKELY(terms->run_count > 0) ? &terms->runs[terms->run_count - 1] : NULL;
+    return LIKELY(terms->run_count > 0) ? &terms->runs[terms->run_count - 1] : nullptr;
 }
 
 static inline struct entry_id terms_last(const struct terms *terms)
 {
     const struct raft_term_run *newest = terms_newest(terms);
-    uint64_t term = LIKELY(newest != NULL) ? newest->term : terms->floor.term;
+    uint64_t term = LIKELY(newest != nullptr) ? newest->term : terms->floor.term;
     return (struct entry_id){term, terms->last_index};
 }
 
@@ -65,7 +65,7 @@ static inline void terms_append(struct terms *terms, struct entry_id id)
     const struct raft_term_run *newest = terms_newest(terms);
 
     ASSERT(id.index == terms->last_index + 1);
-    if (LIKELY(newest != NULL && newest->term == id.term)) {
+    if (LIKELY(newest != nullptr && newest->term == id.term)) {
         terms->last_index = id.index;
     } else {
         terms_append_run(terms, (struct raft_term_run){id.term, id.index}, id.index);
@@ -80,7 +80,7 @@ static inline uint64_t terms_at(const struct terms *terms, uint64_t index)
     if (index > terms->last_index) {
         return 0;
     }
-    if (LIKELY(newest != NULL && index >= newest->first_index)) {
+    if (LIKELY(newest != nullptr && index >= newest->first_index)) {
         return newest->term;
     }
     return terms_search(terms, index);

@@ -18,7 +18,7 @@ int replica_repair_begin(struct replica *r, struct fault *fault)
         .cluster = r->config.cluster,
         .node = r->config.self,
         .buffer = wal_recover_buffer(r->wal),
-        .checkpoint_buffer = may_be_torn ? wal_checkpoint_buffer(r->wal) : NULL,
+        .checkpoint_buffer = may_be_torn ? wal_checkpoint_buffer(r->wal) : nullptr,
     };
     int result = repair_begin(&r->repair, &config, fault);
     if (result == 0) {

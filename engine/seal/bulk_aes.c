@@ -20,8 +20,8 @@ static struct bulk_aes find_functions(void *library)
     void (*release)(IMB_MGR *) = CRYPTO_FIND(library, free_mb_mgr);
     struct bulk_aes found = {0};
     bool fits = version && allocate && init && release && version() >> 8 == IMB_VERSION_NUM >> 8;
-    IMB_MGR *manager = fits ? allocate(0) : NULL;
-    if (manager == NULL) {
+    IMB_MGR *manager = fits ? allocate(0) : nullptr;
+    if (manager == nullptr) {
         return found;
     }
     IMB_ARCH architecture = IMB_ARCH_NONE;
@@ -37,7 +37,7 @@ struct bulk_aes bulk_aes_load(void)
 {
     struct bulk_aes found = {0};
     void *library = dlopen(LIBRARY_NAME, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
-    if (library != NULL) {
+    if (library != nullptr) {
         found = find_functions(library);
         (void)dlclose(library);
     }

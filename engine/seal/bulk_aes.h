@@ -27,7 +27,7 @@ struct bulk_aes_context {
 };
 
 struct bulk_aes {
-    void (*expand)(const void *key, struct gcm_key_data *state); /* NULL: not available. */
+    void (*expand)(const void *key, struct gcm_key_data *state); /* nullptr: not available. */
     bulk_aes_function *encrypt;
     bulk_aes_function *decrypt; /* It only computes the tag, which the caller must compare. */
 };

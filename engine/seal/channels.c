@@ -41,46 +41,46 @@ void channel_note_heard(struct seal *seal, struct channel *channel)
 struct channel *
 channel_next(struct seal *seal, struct nic_address address, const struct channel *after)
 {
-    uint32_t next = after == NULL ? *bucket_of(seal, address) : after->next;
+    uint32_t next = after == nullptr ? *bucket_of(seal, address) : after->next;
     while (next != 0 && !nic_address_equal(seal->channels[next - 1].address, address)) {
         next = seal->channels[next - 1].next;
     }
-    return next == 0 ? NULL : &seal->channels[next - 1];
+    return next == 0 ? nullptr : &seal->channels[next - 1];
 }
 
 struct channel *channel_find(struct seal *seal, uint32_t number, struct nic_address address)
 {
     if (number % CHANNEL_SLOTS_MAX >= seal->slot_count) {
-        return NULL;
+        return nullptr;
     }
     struct channel *channel = &seal->channels[number % CHANNEL_SLOTS_MAX];
     bool is_found = channel->state > CHANNEL_PLAIN && channel->number == number &&
                     nic_address_equal(channel->address, address) && !has_expired(seal, channel);
-    return is_found ? channel : NULL;
+    return is_found ? channel : nullptr;
 }
 
 /* An address may have sent as a peer, as a client and in plain. A reply takes the form in which the
  * address was heard last. Within a form the newest channel is used. */
 struct channel *channel_choose(struct seal *seal, struct nic_address address, bool is_reply)
 {
-    struct channel *newest[2] = {NULL, NULL}; /* By is_peer. */
-    struct channel *heard = NULL;
-    for (struct channel *channel = NULL;
-         (channel = channel_next(seal, address, channel)) != NULL;) {
+    struct channel *newest[2] = {nullptr, nullptr}; /* By is_peer. */
+    struct channel *heard = nullptr;
+    for (struct channel *channel = nullptr;
+         (channel = channel_next(seal, address, channel)) != nullptr;) {
         bool is_usable = channel->state == CHANNEL_PROVEN &&
                          channel->tx_counter < SEAL_END_FACTOR * seal->config.renew_frames;
         if ((!is_usable && channel->state != CHANNEL_PLAIN) || has_expired(seal, channel)) {
             continue;
         }
         struct channel **best = &newest[channel->is_peer];
-        if (is_usable && (*best == NULL || channel->made_order > (*best)->made_order)) {
+        if (is_usable && (*best == nullptr || channel->made_order > (*best)->made_order)) {
             *best = channel;
         }
-        if (heard == NULL || channel->heard_order > heard->heard_order) {
+        if (heard == nullptr || channel->heard_order > heard->heard_order) {
             heard = channel;
         }
     }
-    if (!is_reply || heard == NULL) {
+    if (!is_reply || heard == nullptr) {
         return newest[true];
     }
     return heard->state == CHANNEL_PLAIN ? heard : newest[heard->is_peer];
@@ -89,7 +89,7 @@ struct channel *channel_choose(struct seal *seal, struct nic_address address, bo
 bool channels_share_node(const struct channel *one, const struct channel *other)
 {
     static const struct instance_id none;
-    return one != NULL && other != NULL && one->is_peer && other->is_peer &&
+    return one != nullptr && other != nullptr && one->is_peer && other->is_peer &&
            memcmp(&one->instance, &other->instance, sizeof none) == 0 &&
            memcmp(&one->instance, &none, sizeof none) != 0;
 }
@@ -101,10 +101,10 @@ channel_find_elsewhere(struct seal *seal, uint32_t number, struct nic_address ad
 {
     uint32_t slot = number % CHANNEL_SLOTS_MAX;
     if (slot >= seal->peer_slots || seal->channels[slot].state != CHANNEL_PROVEN) {
-        return NULL;
+        return nullptr;
     }
     struct channel *channel = channel_find(seal, number, seal->channels[slot].address);
-    return channels_share_node(channel, channel_choose(seal, address, false)) ? channel : NULL;
+    return channels_share_node(channel, channel_choose(seal, address, false)) ? channel : nullptr;
 }
 
 bool seal_is_same_node(struct nic *nic, struct nic_address one, struct nic_address other)
@@ -146,7 +146,7 @@ static struct channel *find_slot(struct seal *seal, bool is_peer)
     uint32_t count = is_peer ? seal->peer_slots : seal->slot_count - seal->peer_slots;
     uint32_t peer_hand = 0;
     uint32_t *hand = is_peer ? &peer_hand : &seal->state->client_hand;
-    struct channel *victim = NULL;
+    struct channel *victim = nullptr;
     for (uint32_t i = 0; (is_peer || i < SEAL_EVICTION_STEPS) && i < count; i++) {
         struct channel *channel = &slots[*hand];
         *hand = (*hand + 1) % count;
@@ -154,11 +154,11 @@ static struct channel *find_slot(struct seal *seal, bool is_peer)
             return channel;
         }
         if (is_evictable(seal, channel) &&
-            (victim == NULL || channel->heard_order < victim->heard_order)) {
+            (victim == nullptr || channel->heard_order < victim->heard_order)) {
             victim = channel;
         }
     }
-    if (victim != NULL) {
+    if (victim != nullptr) {
         seal->counters.sessions_evicted += victim->state == CHANNEL_PROVEN;
         channel_end(seal, victim);
     }
@@ -168,7 +168,7 @@ static struct channel *find_slot(struct seal *seal, bool is_peer)
 struct channel *channel_add(struct seal *seal, struct nic_address address, bool is_peer)
 {
     struct channel *channel = find_slot(seal, is_peer);
-    if (channel != NULL) {
+    if (channel != nullptr) {
         uint32_t *bucket = bucket_of(seal, address);
         *channel = (struct channel){.state = CHANNEL_PLAIN,
                                     .address = address,
@@ -196,12 +196,12 @@ void channel_enter(struct seal *seal, struct channel *channel, enum channel_stat
     channel->state = state;
     seal->counters.sessions_made += state == CHANNEL_PROVEN;
     seal->state->proven_count += state == CHANNEL_PROVEN;
-    struct channel *oldest = NULL;
+    struct channel *oldest = nullptr;
     uint32_t count = 0;
-    for (struct channel *other = NULL;
-         (other = channel_next(seal, channel->address, other)) != NULL;) {
+    for (struct channel *other = nullptr;
+         (other = channel_next(seal, channel->address, other)) != nullptr;) {
         if (other != channel && other->state == state && other->is_peer == channel->is_peer) {
-            oldest = oldest == NULL || other->made_order < oldest->made_order ? other : oldest;
+            oldest = oldest == nullptr || other->made_order < oldest->made_order ? other : oldest;
             count++;
         }
     }

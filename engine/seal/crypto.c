@@ -17,7 +17,7 @@ static void nonce_write(enum suite suite, uint64_t counter, uint8_t nonce[NONCE_
 
 static bool is_bulk(const struct sodium *sodium, const struct cipher *cipher)
 {
-    return cipher->suite == SUITE_AESGCM && sodium->bulk.expand != NULL;
+    return cipher->suite == SUITE_AESGCM && sodium->bulk.expand != nullptr;
 }
 
 void cipher_init(const struct sodium *sodium,
@@ -63,11 +63,12 @@ void cipher_seal(const struct sodium *sodium,
     uint8_t nonce[NONCE_BYTES];
     nonce_write(cipher->suite, message->nonce, nonce);
     const void *key = cipher->state;
-    int result = cipher->suite == SUITE_AESGCM
-                     ? sodium->aes_seal(message->out, tag, NULL, message->in, message->in_bytes,
-                                        message->data, message->data_bytes, NULL, nonce, key)
-                     : sodium->chacha_seal(message->out, tag, NULL, message->in, message->in_bytes,
-                                           message->data, message->data_bytes, NULL, nonce, key);
+    int result =
+        cipher->suite == SUITE_AESGCM
+            ? sodium->aes_seal(message->out, tag, nullptr, message->in, message->in_bytes,
+                               message->data, message->data_bytes, nullptr, nonce, key)
+            : sodium->chacha_seal(message->out, tag, nullptr, message->in, message->in_bytes,
+                                  message->data, message->data_bytes, nullptr, nonce, key);
     vectors_clean();
     ASSERT(result == 0);
 }
@@ -86,10 +87,10 @@ bool cipher_open(const struct sodium *sodium,
     nonce_write(cipher->suite, message->nonce, nonce);
     const void *key = cipher->state;
     int result = cipher->suite == SUITE_AESGCM
-                     ? sodium->aes_open(message->out, NULL, message->in, message->in_bytes, tag,
+                     ? sodium->aes_open(message->out, nullptr, message->in, message->in_bytes, tag,
                                         message->data, message->data_bytes, nonce, key)
-                     : sodium->chacha_open(message->out, NULL, message->in, message->in_bytes, tag,
-                                           message->data, message->data_bytes, nonce, key);
+                     : sodium->chacha_open(message->out, nullptr, message->in, message->in_bytes,
+                                           tag, message->data, message->data_bytes, nonce, key);
     vectors_clean();
     return result == 0;
 }

@@ -65,7 +65,7 @@ struct cipher {
 };
 
 /* What one tag covers: `data` stays readable, and `in` is encrypted or decrypted to `out`, which
- * may be the same bytes. No pointer is NULL. */
+ * may be the same bytes. No pointer is nullptr. */
 struct cipher_message {
     uint64_t nonce;
     const uint8_t *data;

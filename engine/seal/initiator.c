@@ -22,28 +22,29 @@ static struct destination *destination_find(struct seal *seal, struct nic_addres
             return destination;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
-/* The channel of the handshake that is in progress, or NULL. */
+/* The channel of the handshake that is in progress, or nullptr. */
 static struct channel *handshake_channel(struct seal *seal, const struct destination *destination)
 {
     struct channel *channel = channel_find(seal, destination->opening, destination->address);
-    return channel != NULL && channel->is_initiator && channel->state <= CHANNEL_OPENING ? channel
-                                                                                         : NULL;
+    return channel != nullptr && channel->is_initiator && channel->state <= CHANNEL_OPENING
+               ? channel
+               : nullptr;
 }
 
 /* The same, if its HELLO was sent. */
 static struct channel *opening_channel(struct seal *seal, const struct destination *destination)
 {
     struct channel *channel = handshake_channel(seal, destination);
-    return channel != NULL && channel->state == CHANNEL_OPENING ? channel : NULL;
+    return channel != nullptr && channel->state == CHANNEL_OPENING ? channel : nullptr;
 }
 
 static void end_handshake(struct seal *seal, struct destination *destination)
 {
     struct channel *channel = handshake_channel(seal, destination);
-    if (channel != NULL) {
+    if (channel != nullptr) {
         channel_end(seal, channel);
     }
     destination->repeat_ns = 0;
@@ -67,7 +68,7 @@ static struct destination *destination_place(struct seal *seal)
 static struct destination *destination_use(struct seal *seal, struct nic_address address)
 {
     struct destination *found = destination_find(seal, address);
-    if (UNLIKELY(found == NULL)) {
+    if (UNLIKELY(found == nullptr)) {
         found = destination_place(seal);
         *found = (struct destination){.address = address};
         seal_random(seal, &found->backoff.seed, sizeof found->backoff.seed);
@@ -95,8 +96,8 @@ static void begin_handshake(struct seal *seal, struct destination *destination, 
 {
     end_handshake(seal, destination);
     struct channel *channel =
-        jobs_count(seal) < JOBS_MAX ? channel_add(seal, destination->address, true) : NULL;
-    if (channel == NULL) {
+        jobs_count(seal) < JOBS_MAX ? channel_add(seal, destination->address, true) : nullptr;
+    if (channel == nullptr) {
         return;
     }
     channel_enter(seal, channel, CHANNEL_COMPUTING);
@@ -123,11 +124,11 @@ static void begin_handshake(struct seal *seal, struct destination *destination, 
 void initiator_hello_written(struct seal *seal, const struct job *job)
 {
     struct channel *channel = job_channel(job);
-    if (channel == NULL) {
+    if (channel == nullptr) {
         return;
     }
     struct destination *destination = destination_find(seal, channel->address);
-    if (destination == NULL || handshake_channel(seal, destination) != channel) {
+    if (destination == nullptr || handshake_channel(seal, destination) != channel) {
         channel_end(seal, channel); /* It has expired. */
         return;
     }
@@ -150,7 +151,7 @@ static bool may_repeat_early(const struct seal *seal, const struct destination *
 static void want_channel(struct seal *seal, struct destination *destination)
 {
     const struct channel *channel = handshake_channel(seal, destination);
-    if (channel == NULL || channel->key != seal->keys.own) {
+    if (channel == nullptr || channel->key != seal->keys.own) {
         begin_handshake(seal, destination, seal->sodium.has_aes ? SUITE_AESGCM : SUITE_CHACHAPOLY);
     } else if (channel->state == CHANNEL_OPENING && may_repeat_early(seal, destination)) {
         send_hello(seal, destination, channel);
@@ -173,13 +174,13 @@ bool initiator_prepare(struct seal *seal,
                        const struct channel *channel)
 {
     uint32_t bytes = send->head_bytes + send->body_bytes;
-    bool is_held = bytes <= SEAL_HELD_BYTES && (send->body_bytes == 0 || channel == NULL);
-    bool needs_channel = channel == NULL || channel_is_old(seal, channel);
+    bool is_held = bytes <= SEAL_HELD_BYTES && (send->body_bytes == 0 || channel == nullptr);
+    bool needs_channel = channel == nullptr || channel_is_old(seal, channel);
     if (!is_held && LIKELY(!needs_channel)) {
         return false;
     }
     struct destination *destination = destination_use(seal, send->to);
-    if (channel != NULL && seal->config.node == 0) {
+    if (channel != nullptr && seal->config.node == 0) {
         note_silence(seal, destination, channel);
     }
     memcpy(&destination->group, send->head + offsetof(struct prefix_layout, group),
@@ -188,7 +189,7 @@ bool initiator_prepare(struct seal *seal,
         struct held_frame *held = &destination->held[destination->held_next++ % SEAL_HELD_FRAMES];
         held->held_ns = seal->now_ns;
         held->bytes = bytes;
-        held->was_sent = channel != NULL;
+        held->was_sent = channel != nullptr;
         memcpy(held->data, send->head, send->head_bytes);
         if (send->body_bytes > 0) {
             memcpy(held->data + send->head_bytes, send->body, send->body_bytes);
@@ -203,7 +204,7 @@ bool initiator_prepare(struct seal *seal,
 void initiator_release(struct seal *seal, struct channel *channel)
 {
     struct destination *destination = destination_find(seal, channel->address);
-    if (destination == NULL) {
+    if (destination == nullptr) {
         return;
     }
     struct nic_send sends[SEAL_HELD_FRAMES];
@@ -238,7 +239,8 @@ void initiator_repeat_elsewhere(struct seal *seal, const struct channel *channel
             continue;
         }
         struct channel *other = channel_choose(seal, destination->address, false);
-        if (other != NULL && channels_share_node(channel, other) && !channel_is_old(seal, other)) {
+        if (other != nullptr && channels_share_node(channel, other) &&
+            !channel_is_old(seal, other)) {
             destination->has_lost_frames = true;
             initiator_release(seal, other);
         }
@@ -271,8 +273,8 @@ void initiator_welcome(struct seal *seal, const struct nic_frame *frame)
     memcpy(&welcome, frame->data, sizeof welcome);
     struct destination *destination =
         destination_find(seal, initiator_origin(seal, welcome.prefix, frame->from));
-    struct channel *channel = destination == NULL ? NULL : opening_channel(seal, destination);
-    if (channel == NULL) {
+    struct channel *channel = destination == nullptr ? nullptr : opening_channel(seal, destination);
+    if (channel == nullptr) {
         seal->counters.rx_replayed++;
         return;
     }
@@ -308,8 +310,8 @@ void initiator_welcome_read(struct seal *seal, const struct job *job)
 {
     struct channel *channel = job_channel(job);
     struct destination *destination =
-        channel == NULL ? NULL : destination_find(seal, channel->address);
-    if (destination == NULL || opening_channel(seal, destination) != channel) {
+        channel == nullptr ? nullptr : destination_find(seal, channel->address);
+    if (destination == nullptr || opening_channel(seal, destination) != channel) {
         seal->counters.rx_replayed++;
         return;
     }
@@ -347,7 +349,7 @@ static void
 pause_refused(struct seal *seal, const struct destination *destination, struct channel *channel)
 {
     const struct channel *opening = opening_channel(seal, destination);
-    if (seal->config.node != 0 || opening == NULL || channel->heard_ns >= opening->made_ns) {
+    if (seal->config.node != 0 || opening == nullptr || channel->heard_ns >= opening->made_ns) {
         return;
     }
     uint64_t waited_ns = seal->now_ns - opening->made_ns;
@@ -365,7 +367,7 @@ void initiator_refused(struct seal *seal, const struct nic_frame *frame)
         seal_note_refusal(seal, SEAL_KEY_REQUIRED, frame->from);
     } else if (refused.cause == WIRE_REFUSED_CHANNEL) {
         struct channel *channel = channel_choose(seal, frame->from, false);
-        if (channel != NULL && refused.prefix.channel == channel->remote_number &&
+        if (channel != nullptr && refused.prefix.channel == channel->remote_number &&
             refused.prefix.counter < channel->tx_counter) {
             struct destination *destination = destination_use(seal, frame->from);
             destination->group = channel->hello.prefix.group;
@@ -376,8 +378,9 @@ void initiator_refused(struct seal *seal, const struct nic_frame *frame)
         return;
     }
     struct destination *destination = destination_find(seal, frame->from);
-    const struct channel *channel = destination == NULL ? NULL : opening_channel(seal, destination);
-    if (channel == NULL || refused.prefix.channel != channel->number) {
+    const struct channel *channel =
+        destination == nullptr ? nullptr : opening_channel(seal, destination);
+    if (channel == nullptr || refused.prefix.channel != channel->number) {
         return;
     }
     if (refused.cause == WIRE_REFUSED_KEY) {
@@ -391,8 +394,8 @@ void initiator_refused(struct seal *seal, const struct nic_frame *frame)
 bool seal_is_key_refused_at(struct nic *nic, struct nic_address address)
 {
     const struct destination *destination =
-        seal_is_layer(nic) ? destination_find(to_seal(nic), address) : NULL;
-    return destination != NULL && destination->refused_ns != 0 &&
+        seal_is_layer(nic) ? destination_find(to_seal(nic), address) : nullptr;
+    return destination != nullptr && destination->refused_ns != 0 &&
            to_seal(nic)->now_ns - destination->refused_ns < REFUSAL_VALID_NS;
 }
 
@@ -429,7 +432,7 @@ uint64_t initiator_poll(struct seal *seal)
         struct destination *destination = &seal->destinations[i];
         if (destination->repeat_ns != 0 && destination->repeat_ns <= seal->now_ns) {
             const struct channel *channel = opening_channel(seal, destination);
-            if (channel == NULL || is_given_up(seal, destination, channel)) {
+            if (channel == nullptr || is_given_up(seal, destination, channel)) {
                 end_handshake(seal, destination);
             } else {
                 send_hello(seal, destination, channel);

@@ -65,7 +65,7 @@ enum direction { DIRECTION_TX, DIRECTION_RX, DIRECTION_COUNT };
 
 /* Each direction is cached by itself, so that a frame never waits for the key of the other one. */
 struct cached_cipher {
-    const struct channel *channel; /* NULL: unused. */
+    const struct channel *channel; /* nullptr: unused. */
     struct cipher cipher;
 };
 
@@ -259,22 +259,22 @@ void seal_note_refusal(struct seal *seal, enum seal_cause cause, struct nic_addr
 
 /* ---- channels.c: the table of channels. ---- */
 
-/* A new channel, or NULL if all slots near the hand are in use. */
+/* A new channel, or nullptr if all slots near the hand are in use. */
 struct channel *channel_add(struct seal *seal, struct nic_address address, bool is_peer);
 /* Change the state. The oldest channel in that state ends if its address then has too many. */
 void channel_enter(struct seal *seal, struct channel *channel, enum channel_state state);
 void channel_end(struct seal *seal, struct channel *channel);
-/* The channel with this number and address, or NULL. */
+/* The channel with this number and address, or nullptr. */
 struct channel *channel_find(struct seal *seal, uint32_t number, struct nic_address address);
-/* The channel with this number at another address of the node at `address`, or NULL. */
+/* The channel with this number at another address of the node at `address`, or nullptr. */
 struct channel *
 channel_find_elsewhere(struct seal *seal, uint32_t number, struct nic_address address);
 /* Whether both channels exist, and are with the same running node. */
 bool channels_share_node(const struct channel *one, const struct channel *other);
-/* The next channel with an address, or NULL. `after` is NULL for the first. */
+/* The next channel with an address, or nullptr. `after` is nullptr for the first. */
 struct channel *
 channel_next(struct seal *seal, struct nic_address address, const struct channel *after);
-/* The channel in which a frame goes to an address, or NULL. Only a reply may go to a client. */
+/* The channel in which a frame goes to an address, or nullptr. Only a reply may go to a client. */
 struct channel *channel_choose(struct seal *seal, struct nic_address address, bool is_reply);
 bool channel_is_old(const struct seal *seal, const struct channel *channel);
 void channel_note_heard(struct seal *seal, struct channel *channel);
@@ -293,7 +293,7 @@ uint32_t jobs_count(const struct seal *seal);
 struct job *job_add(struct seal *seal, enum job_kind kind, struct channel *channel);
 /* Let it be computed. Without a worker it is finished when this returns. */
 void job_submit(struct seal *seal);
-/* The job's channel, or NULL if it has ended or entered another state. */
+/* The job's channel, or nullptr if it has ended or entered another state. */
 struct channel *job_channel(const struct job *job);
 /* Finish at most one job. Returns whether it has done so. */
 bool jobs_finish(struct seal *seal);

@@ -70,7 +70,7 @@ struct job *job_add(struct seal *seal, enum job_kind kind, struct channel *chann
 void job_submit(struct seal *seal)
 {
     (void)atomic_fetch_add_explicit(&seal->state->jobs.submitted, 1, memory_order_release);
-    if (seal->worker.wake == NULL) {
+    if (seal->worker.wake == nullptr) {
         seal_compute(&seal->nic);
         (void)jobs_finish(seal);
         return;
@@ -84,7 +84,7 @@ void job_submit(struct seal *seal)
  * side has begun the handshake. A channel that has ended has 0. */
 struct channel *job_channel(const struct job *job)
 {
-    return job->channel->made_order == job->made_order ? job->channel : NULL;
+    return job->channel->made_order == job->made_order ? job->channel : nullptr;
 }
 
 static bool has_computed(const struct seal *seal)

@@ -14,7 +14,7 @@ static bool find_functions(struct sodium *sodium, void *library)
 {
     int (*init)(void) = CRYPTO_FIND(library, sodium_init);
     int (*has_aes)(void) = CRYPTO_FIND(library, crypto_aead_aes256gcm_is_available);
-    if (init == NULL || has_aes == NULL || init() < 0) {
+    if (init == nullptr || has_aes == nullptr || init() < 0) {
         return false;
     }
     *sodium = (struct sodium){
@@ -43,12 +43,12 @@ int crypto_load(struct sodium *sodium, struct fault *fault)
     static const char names[][16] = {"libsodium.so.26", "libsodium.so.23"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         void *library = dlopen(names[i], RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
-        if (library != NULL && find_functions(sodium, library)) {
+        if (library != nullptr && find_functions(sodium, library)) {
             sodium->bulk = sodium->has_aes ? bulk_aes_load() : (struct bulk_aes){0};
             vectors_clean();
             return 0;
         }
-        if (library != NULL) {
+        if (library != nullptr) {
             (void)dlclose(library);
         }
     }
@@ -62,7 +62,7 @@ int crypto_load(struct sodium *sodium, struct fault *fault)
 
 void crypto_unload(struct sodium *sodium)
 {
-    if (sodium->library != NULL) {
+    if (sodium->library != nullptr) {
         (void)dlclose(sodium->library);
     }
     *sodium = (struct sodium){0};

@@ -16,7 +16,8 @@ mix_hash(const struct sodium *sodium, struct noise *noise, const void *data, uin
     sodium->wipe(input, sizeof input);
 }
 
-/* `material` is a key, or NULL for none. An output may be `chaining_key`; a NULL ends them. */
+/* `material` is a key, or nullptr for none. An output may be `chaining_key`; a nullptr ends them.
+ */
 static void hkdf(const struct sodium *sodium,
                  const uint8_t *chaining_key,
                  const uint8_t *material,
@@ -24,9 +25,9 @@ static void hkdf(const struct sodium *sodium,
 {
     uint8_t key[CRYPTO_KEY_BYTES];
     uint8_t input[CRYPTO_KEY_BYTES + 1] = {0}; /* The previous output, and a count. */
-    (void)sodium->hmac(key, material != NULL ? material : input,
-                       material != NULL ? CRYPTO_KEY_BYTES : 0, chaining_key);
-    for (uint32_t i = 0; i < OUTPUTS_MAX && outputs[i] != NULL; i++) {
+    (void)sodium->hmac(key, material != nullptr ? material : input,
+                       material != nullptr ? CRYPTO_KEY_BYTES : 0, chaining_key);
+    for (uint32_t i = 0; i < OUTPUTS_MAX && outputs[i] != nullptr; i++) {
         uint32_t skipped = i == 0 ? CRYPTO_KEY_BYTES : 0;
         input[CRYPTO_KEY_BYTES] = (uint8_t)(i + 1);
         (void)sodium->hmac(outputs[i], input + skipped, sizeof input - skipped, key);
@@ -39,7 +40,7 @@ static void hkdf(const struct sodium *sodium,
 static void mix_key(const struct sodium *sodium, struct noise *noise, const uint8_t *material)
 {
     hkdf(sodium, noise->chaining_key, material,
-         (uint8_t *const[]){noise->chaining_key, noise->key, NULL});
+         (uint8_t *const[]){noise->chaining_key, noise->key, nullptr});
 }
 
 /* The Noise token `e`, as it is in a handshake with a psk. */
@@ -170,5 +171,5 @@ void noise_split(const struct sodium *sodium,
                  uint8_t initiator[CRYPTO_KEY_BYTES],
                  uint8_t responder[CRYPTO_KEY_BYTES])
 {
-    hkdf(sodium, noise->chaining_key, NULL, (uint8_t *const[]){initiator, responder, NULL});
+    hkdf(sodium, noise->chaining_key, nullptr, (uint8_t *const[]){initiator, responder, nullptr});
 }

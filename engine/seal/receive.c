@@ -41,15 +41,15 @@ static enum nic_role receive_sealed(struct seal *seal,
                                     uint8_t *out)
 {
     struct channel *channel = channel_find(seal, prefix.channel, frame->from);
-    if (UNLIKELY(channel == NULL)) {
+    if (UNLIKELY(channel == nullptr)) {
         channel = channel_find_elsewhere(seal, prefix.channel, frame->from);
     }
-    bool has_other_port = UNLIKELY(channel == NULL);
+    bool has_other_port = UNLIKELY(channel == nullptr);
     if (has_other_port) {
         channel = channel_find(seal, prefix.channel, initiator_origin(seal, prefix, frame->from));
-        channel = channel != NULL && channel->reply_port == frame->from.port ? channel : NULL;
+        channel = channel != nullptr && channel->reply_port == frame->from.port ? channel : nullptr;
     }
-    if (UNLIKELY(channel == NULL || channel->state < CHANNEL_UNPROVEN)) {
+    if (UNLIKELY(channel == nullptr || channel->state < CHANNEL_UNPROVEN)) {
         seal->counters.rx_unknown_session++;
         responder_refuse(seal, frame, WIRE_REFUSED_CHANNEL);
         return NIC_ROLE_NONE;
@@ -90,12 +90,12 @@ static enum nic_role receive_sealed(struct seal *seal,
 
 static void note_plain_client(struct seal *seal, struct nic_address address)
 {
-    struct channel *channel = channel_next(seal, address, NULL);
-    while (channel != NULL && channel->state != CHANNEL_PLAIN) {
+    struct channel *channel = channel_next(seal, address, nullptr);
+    while (channel != nullptr && channel->state != CHANNEL_PLAIN) {
         channel = channel_next(seal, address, channel);
     }
-    channel = channel != NULL ? channel : channel_add(seal, address, false);
-    if (channel != NULL) {
+    channel = channel != nullptr ? channel : channel_add(seal, address, false);
+    if (channel != nullptr) {
         channel->made_ns = seal->now_ns;
         channel_note_heard(seal, channel);
     }

@@ -63,8 +63,8 @@ role_of(const struct seal *seal, const struct hello_layout *hello, uint32_t key)
 /* Whether this HELLO has a channel already. It gets the same WELCOME until that is proven. */
 static bool repeat_welcome(struct seal *seal, const struct waiting_hello *waiting)
 {
-    for (struct channel *channel = NULL;
-         (channel = channel_next(seal, waiting->from, channel)) != NULL;) {
+    for (struct channel *channel = nullptr;
+         (channel = channel_next(seal, waiting->from, channel)) != nullptr;) {
         if (memcmp(&channel->hello, &waiting->hello, sizeof channel->hello) == 0) {
             if (channel->state == CHANNEL_UNPROVEN) {
                 seal_send_own(seal, channel->address, &channel->welcome, sizeof channel->welcome);
@@ -136,7 +136,7 @@ static void welcome(struct seal *seal,
 {
     enum nic_role role = role_of(seal, &waiting->hello, key);
     struct channel *channel = channel_add(seal, waiting->from, role == NIC_ROLE_NODE);
-    if (channel == NULL) {
+    if (channel == nullptr) {
         refuse_hello(seal, waiting, WIRE_REFUSED_BUSY);
         return;
     }
@@ -161,7 +161,7 @@ static void welcome(struct seal *seal,
 void responder_welcome_written(struct seal *seal, const struct job *job)
 {
     struct channel *channel = job_channel(job);
-    if (channel == NULL) {
+    if (channel == nullptr) {
         return;
     }
     if (!job->is_valid) {

@@ -144,7 +144,7 @@ struct seal_facts seal_facts(const struct nic *nic)
         .is_outdated = seal->keys.is_outdated,
         .plain_role = seal->keys.plain_role,
         .has_aes = seal->sodium.has_aes,
-        .has_bulk_aes = seal->sodium.bulk.expand != NULL,
+        .has_bulk_aes = seal->sodium.bulk.expand != nullptr,
         .plain_sender = seal->plain_sender,
     };
     for (uint32_t i = 0; i < seal->keys.count; i++) {
@@ -244,9 +244,9 @@ static void system_random(void *context, uint8_t *out, uint32_t bytes)
 static struct seal_config with_defaults(struct seal_config config)
 {
     struct seal_environment *environment = &config.environment;
-    environment->now_ns = environment->now_ns != NULL ? environment->now_ns : system_now_ns;
-    environment->random = environment->random != NULL ? environment->random : system_random;
-    config.keys = NULL;
+    environment->now_ns = environment->now_ns != nullptr ? environment->now_ns : system_now_ns;
+    environment->random = environment->random != nullptr ? environment->random : system_random;
+    config.keys = nullptr;
     config.destinations_max =
         config.destinations_max != 0 ? config.destinations_max : SEAL_DESTINATIONS;
     config.clients_max = config.clients_max != 0 ? config.clients_max : SEAL_CLIENTS;
@@ -269,7 +269,7 @@ static int open_region(const struct seal_config *config, struct mem *mem, uint64
     return result != 0 ? result : mem_keep_secret(mem);
 }
 
-/* Returns NULL without memory. */
+/* Returns nullptr without memory. */
 static struct seal *allocate(const struct seal_config *config)
 {
     uint32_t peer_slots = config->destinations_max * (2 * SEAL_ADDRESS_CHANNELS + 1);
@@ -284,7 +284,7 @@ static struct seal *allocate(const struct seal_config *config)
                            config->destinations_max * sizeof(struct destination);
     struct mem mem;
     if (open_region(config, &mem, sizeof(struct seal) + buffers_bytes + ALIGNMENT_BYTES) != 0) {
-        return NULL;
+        return nullptr;
     }
     struct seal *seal = mem_alloc(&mem, "layer", 1, sizeof *seal, LINE_BYTES);
     seal->rx_buffers = mem_alloc(&mem, "opened", RX_BURST_MAX, FRAME_BYTES_MAX, LINE_BYTES);
@@ -293,7 +293,7 @@ static struct seal *allocate(const struct seal_config *config)
     struct mem *state = &seal->state_mem;
     if (open_region(config, state, state_bytes + ALIGNMENT_BYTES) != 0) {
         mem_close(&mem);
-        return NULL;
+        return nullptr;
     }
     seal->state = mem_alloc(state, "handshakes", 1, sizeof *seal->state, LINE_BYTES);
     seal->buckets = mem_alloc(state, "buckets", slots, sizeof *seal->buckets, LINE_BYTES);
@@ -316,15 +316,15 @@ int seal_open(struct nic **nic, const struct seal_config *config, struct fault *
     struct nic *inner = *nic;
     ASSERT(!seal_is_layer(inner));
     struct sodium sodium;
-    if (config->environment.sodium != NULL) {
+    if (config->environment.sodium != nullptr) {
         sodium = *config->environment.sodium;
-        sodium.library = NULL; /* The caller unloads it. */
+        sodium.library = nullptr; /* The caller unloads it. */
     } else if (crypto_load(&sodium, fault) != 0) {
         return -ENOTSUP;
     }
     struct seal_config complete = with_defaults(*config);
     struct seal *seal = allocate(&complete);
-    if (seal == NULL) {
+    if (seal == nullptr) {
         crypto_unload(&sodium);
         fault_set(fault, FAULT_ENVIRONMENT,
                   "no memory for the channels of the keys. Free some, or raise `ulimit -v`");

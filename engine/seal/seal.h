@@ -27,7 +27,7 @@ struct seal_environment {
     uint64_t (*now_ns)(void *context); /* Monotonic, and above 0. */
     void (*random)(void *context, uint8_t *out, uint32_t bytes);
     void *context;
-    const struct sodium *sodium; /* NULL: the layer loads libsodium. */
+    const struct sodium *sodium; /* nullptr: the layer loads libsodium. */
 };
 
 struct seal_config {
@@ -54,7 +54,7 @@ struct nic *seal_unwrap(struct nic *nic);
 
 static inline bool seal_is_layer(const struct nic *nic)
 {
-    return nic->inner != NULL;
+    return nic->inner != nullptr;
 }
 
 /* Replace keys and modes, between two bursts. The channels of a key end if it is gone or has

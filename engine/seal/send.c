@@ -80,7 +80,7 @@ seal_frame(struct seal *seal, struct channel *channel, const struct nic_send *se
     seal->counters.tx_sealed++;
     struct nic_send sealed = *send;
     sealed.head = frame;
-    sealed.body = send->body_bytes > 0 ? frame + send->head_bytes : NULL;
+    sealed.body = send->body_bytes > 0 ? frame + send->head_bytes : nullptr;
     return sealed;
 }
 
@@ -98,17 +98,17 @@ uint32_t seal_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t c
         ASSERT(send->head_bytes >= FRAME_BYTES_MIN);
         bool is_reply = wire_looks_like_client_reply(send->head, send->head_bytes);
         struct channel *channel = channel_choose(seal, send->to, is_reply);
-        bool is_plain =
-            is_reply ? channel != NULL && channel->state == CHANNEL_PLAIN : seal->keys.sends_plain;
+        bool is_plain = is_reply ? channel != nullptr && channel->state == CHANNEL_PLAIN
+                                 : seal->keys.sends_plain;
         if (UNLIKELY(is_plain)) {
             seal->counters.tx_plain++;
             out[out_count++] = *send;
             continue;
         }
-        if (channel != NULL && UNLIKELY(seal->now_ns < channel->paused_until_ns)) {
-            channel = NULL;
+        if (channel != nullptr && UNLIKELY(seal->now_ns < channel->paused_until_ns)) {
+            channel = nullptr;
         }
-        if (LIKELY(channel != NULL)) {
+        if (LIKELY(channel != nullptr)) {
             bool fits = out_count == 0 && send->head_bytes + send->body_bytes <= sizeof first_frame;
             uint8_t *frame = fits ? first_frame : seal_tx_buffer(seal, out_count);
             out[out_count] = seal_frame(seal, channel, send, frame);
@@ -118,8 +118,8 @@ uint32_t seal_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t c
         }
         /* Last, because a new handshake may evict an idle channel. */
         bool is_held = !is_reply && initiator_prepare(seal, send, channel);
-        held_count += channel == NULL && is_held;
-        seal->counters.tx_no_session += channel == NULL && !is_held;
+        held_count += channel == nullptr && is_held;
+        seal->counters.tx_no_session += channel == nullptr && !is_held;
     }
     uint32_t sent = out_count > 0 ? nic_tx_burst(nic->inner, out, out_count) : 0;
     nic->tx_refused = LIKELY(sent == out_count)

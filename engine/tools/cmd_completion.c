@@ -19,13 +19,13 @@ struct flags {
 /* The flags in the table of a command, and the two that the parser adds. */
 static struct flags flags_of(const struct command *command)
 {
-    static const struct option_row help = {"help", NULL, "Give this help list"};
-    static const struct option_row usage = {"usage", NULL, "Give a short usage message"};
+    static const struct option_row help = {"help", nullptr, "Give this help list"};
+    static const struct option_row usage = {"usage", nullptr, "Give a short usage message"};
     struct flags flags = {0};
     struct option_list list;
     option_list_init(&list, command->options);
     for (uint32_t i = 0; i < list.count; i++) {
-        if (list.entries[i].row->name != NULL) {
+        if (list.entries[i].row->name != nullptr) {
             flags.rows[flags.count++] = list.entries[i].row;
         }
     }
@@ -36,7 +36,7 @@ static struct flags flags_of(const struct command *command)
 
 static bool is_file(const struct option_row *flag)
 {
-    return flag->value != NULL &&
+    return flag->value != nullptr &&
            (strcmp(flag->value, "FILE") == 0 || strcmp(flag->value, "DIR") == 0);
 }
 
@@ -49,7 +49,7 @@ static void print_quoted(const char *text, const char *escaped, const char *quot
     for (; *text != '\0'; text++) {
         if (*text == '\'') {
             printf("%s", quote);
-        } else if (strchr(escaped, *text) != NULL) {
+        } else if (strchr(escaped, *text) != nullptr) {
             printf("\\%c", *text);
         } else {
             putchar(*text);
@@ -62,7 +62,7 @@ static void print_quoted(const char *text, const char *escaped, const char *quot
 static void print_command_search(const char *add_next)
 {
     printf("    for name in");
-    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+    for (uint32_t i = 0; command_at(i) != nullptr; i++) {
         printf(" '%s'", command_at(i)->name);
     }
     printf("; do\n"
@@ -87,7 +87,7 @@ static void print_bash_command(const struct command *command)
         const char *space = "";
         for (uint32_t i = 0; i < flags.count; i++) {
             const struct option_row *flag = flags.rows[i];
-            if (title > 0 && (flag->value == NULL || is_file(flag) != (title == 1))) {
+            if (title > 0 && (flag->value == nullptr || is_file(flag) != (title == 1))) {
                 continue;
             }
             printf("%s--%s", space, flag->name);
@@ -112,7 +112,7 @@ static void print_bash(void)
     print_command_search("next+=\" ${rest%% *}\"");
     printf("    case $command in\n"
            "    '') options=\"$next --help\" ;;\n");
-    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+    for (uint32_t i = 0; command_at(i) != nullptr; i++) {
         print_bash_command(command_at(i));
     }
     printf("    esac\n"
@@ -133,13 +133,13 @@ static void
 print_zsh_spec(const char *dashes, const char *name, char tie, const struct option_row *flag)
 {
     printf(" \\\n            '%s%s", dashes, name);
-    if (flag->value != NULL) {
+    if (flag->value != nullptr) {
         putchar(tie);
     }
     putchar('[');
     print_quoted(flag->help, "[]:\\", "'\\''");
     putchar(']');
-    if (flag->value != NULL) {
+    if (flag->value != nullptr) {
         putchar(':');
         print_quoted(flag->value, ":\\", "'\\''");
         printf(":%s", is_file(flag) ? "_files" : "");
@@ -150,7 +150,7 @@ print_zsh_spec(const char *dashes, const char *name, char tie, const struct opti
 static void print_zsh_command(const struct command *command)
 {
     const struct flags flags = flags_of(command);
-    uint32_t words = strchr(command->name, ' ') == NULL ? 1 : 2;
+    uint32_t words = strchr(command->name, ' ') == nullptr ? 1 : 2;
     printf("    '%s')\n"
            "        shift %u words\n"
            "        (( CURRENT -= %u ))\n"
@@ -178,7 +178,7 @@ static void print_zsh(void)
            "    '')\n"
            "        compadd -- ${(u)next} --help\n"
            "        ;;\n");
-    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+    for (uint32_t i = 0; command_at(i) != nullptr; i++) {
         print_zsh_command(command_at(i));
     }
     printf("    esac\n"
@@ -191,7 +191,7 @@ static void print_fish_command(const struct command *command)
     const struct flags flags = flags_of(command);
     const char *last = strrchr(command->name, ' ');
     printf("complete -c thole -n '__thole_before \"%s\"' -f -a %s -d '", command->name,
-           last == NULL ? command->name : last + 1);
+           last == nullptr ? command->name : last + 1);
     print_quoted(command->summary, "\\", "\\'");
     printf("'\n");
     for (uint32_t i = 0; i < flags.count; i++) {
@@ -200,7 +200,7 @@ static void print_fish_command(const struct command *command)
         if (flag->letter != '\0') {
             printf(" -s '%c'", flag->letter);
         }
-        printf("%s -d '", flag->value == NULL ? "" : is_file(flag) ? " -r -F" : " -x");
+        printf("%s -d '", flag->value == nullptr ? "" : is_file(flag) ? " -r -F" : " -x");
         print_quoted(flag->help, "\\", "\\'");
         printf("'\n");
     }
@@ -225,10 +225,10 @@ static void print_fish(void)
            "    test \"$before\" = (__thole_typed | string collect --allow-empty)\n"
            "end\n"
            "complete -c thole -n '__thole_before help' -f -l help -d 'List the commands'\n");
-    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+    for (uint32_t i = 0; command_at(i) != nullptr; i++) {
         const char *name = command_at(i)->name;
         const char *space = strchr(name, ' ');
-        if (space != NULL) {
+        if (space != nullptr) {
             printf("complete -c thole -n '__thole_before \"%.*s\"' -f -a %.*s\n",
                    (int)(space - name), name, (int)(space - name), name);
         }
@@ -242,10 +242,10 @@ struct completion {
     uint32_t shell;
 };
 
-static const char *const shells[] = {"bash", "zsh", "fish", NULL};
+static const char *const shells[] = {"bash", "zsh", "fish", nullptr};
 
 static const struct option_row completion_options[] = {
-    {NULL, "SHELL", "bash, zsh or fish", OPTION_CHOICE(struct completion, shell, shells),
+    {nullptr, "SHELL", "bash, zsh or fish", OPTION_CHOICE(struct completion, shell, shells),
      .required = true},
     {0},
 };

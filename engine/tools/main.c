@@ -23,7 +23,7 @@
 /* The commands by task, in the order in which a newcomer needs them. */
 static const struct {
     const struct command *command;
-    const char *task; /* NULL: the same as before. */
+    const char *task; /* nullptr: the same as before. */
 } commands[] = {
     {&command_demo, "Try it"},
     {&command_sandbox},
@@ -101,7 +101,7 @@ static const uint32_t command_count = sizeof commands / sizeof commands[0];
 
 const struct command *command_at(uint32_t number)
 {
-    return number < command_count ? commands[number].command : NULL;
+    return number < command_count ? commands[number].command : nullptr;
 }
 
 /* Whether the command belongs to the group, as "lab up" to "lab". */
@@ -127,14 +127,14 @@ static bool is_help(const char *word)
            strcmp(word, "help") == 0;
 }
 
-/* Print the commands of `group`, or all commands when it is NULL. */
+/* Print the commands of `group`, or all commands when it is nullptr. */
 static void print_commands(FILE *out, const char *group)
 {
     for (uint32_t i = 0; i < command_count; i++) {
-        if (group == NULL && commands[i].task != NULL) {
+        if (group == nullptr && commands[i].task != nullptr) {
             fprintf(out, "\n%s:\n", commands[i].task);
         }
-        if (group == NULL || is_in_group(command_at(i), group)) {
+        if (group == nullptr || is_in_group(command_at(i), group)) {
             fprintf(out, "  %-15s %s\n", command_at(i)->name, command_at(i)->summary);
         }
     }
@@ -145,7 +145,7 @@ static void print_help(FILE *out)
     fprintf(out, "Usage: thole COMMAND [OPTION...] [-- EAL ARGUMENTS]\n\n"
                  "A durable, replicated log (Raft over DPDK and io_uring), and a benchmark that "
                  "compares its\nlatency with what disk and network alone take.\n");
-    print_commands(out, NULL);
+    print_commands(out, nullptr);
     fprintf(out,
             "\nExit codes: 0 success; 1 a check failed, or a run is invalid; 2 wrong usage or "
             "configuration;\n3 the machine or a folder does not meet a requirement; 4 no leader, "
@@ -154,13 +154,13 @@ static void print_help(FILE *out)
             "`thole COMMAND --help` explains a command. Example:\n  thole demo\n");
 }
 
-/* List the commands of a group, because `word`, which follows its name, is none of them. NULL: no
- * word follows. */
+/* List the commands of a group, because `word`, which follows its name, is none of them. nullptr:
+ * no word follows. */
 static int run_group(const char *group, const char *word)
 {
-    bool wants_help = word != NULL && is_help(word);
+    bool wants_help = word != nullptr && is_help(word);
     FILE *out = wants_help ? stdout : stderr;
-    if (word != NULL && !wants_help) {
+    if (word != nullptr && !wants_help) {
         fprintf(out, "thole: no command `%s %s`\n", group, name_shown(word).text);
     }
     fprintf(out, "Usage: thole %s COMMAND [OPTION...]\n\n", group);
@@ -175,8 +175,9 @@ static int words_matched(const struct command *command, int argc, char **argv)
     char name[COMMAND_NAME_BYTES];
     snprintf(name, sizeof(name), "%s", command->name);
     int words = 0;
-    char *rest = NULL;
-    for (char *word = strtok_r(name, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
+    char *rest = nullptr;
+    for (char *word = strtok_r(name, " ", &rest); word != nullptr;
+         word = strtok_r(nullptr, " ", &rest)) {
         words++;
         if (words >= argc || strcmp(argv[words], word) != 0) {
             return 0;
@@ -258,7 +259,7 @@ static int execute_bench(const struct command *command, char **argv)
 static int check_caller(struct fault *fault)
 {
     const char *commit = getenv(CALLER_VARIABLE);
-    if (commit != NULL && strcmp(commit, build_commit) != 0) {
+    if (commit != nullptr && strcmp(commit, build_commit) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "this thole was built from %.40s, but the " BENCH_PROGRAM
                   " that it has found from %s: put both programs of one build into one folder",
@@ -294,7 +295,7 @@ int main(int argc, char **argv)
     }
     for (uint32_t i = 0; i < command_count; i++) {
         int words = words_matched(command_at(i), argc, argv);
-        if (words > 0 && command_at(i)->run == NULL) {
+        if (words > 0 && command_at(i)->run == nullptr) {
             return execute_bench(command_at(i), argv);
         }
         if (words > 0) {
@@ -305,7 +306,7 @@ int main(int argc, char **argv)
         }
     }
     if (is_group(argv[1])) {
-        return run_group(argv[1], argc > 2 ? argv[2] : NULL);
+        return run_group(argv[1], argc > 2 ? argv[2] : nullptr);
     }
     fprintf(stderr, "thole: no command `%s`%s (`thole --help` lists all)\n",
             name_shown(argv[1]).text,

@@ -13,7 +13,7 @@ static struct nic_send send_at(const struct port_backlog *backlog, uint32_t at)
     struct nic_send send;
     memcpy(&send, backlog->bytes + at, sizeof send);
     send.head = backlog->bytes + at + sizeof send;
-    send.body = send.body_bytes > 0 ? send.head + send.head_bytes : NULL;
+    send.body = send.body_bytes > 0 ? send.head + send.head_bytes : nullptr;
     send.is_repeat = false; /* The port would count each offer as a further loss. */
     return send;
 }

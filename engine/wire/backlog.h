@@ -28,7 +28,7 @@ static inline void port_retry_plan(struct port_retry *retry, bool has_taken, uin
 
 /* It begins with `bytes`, and zeros. */
 struct port_backlog {
-    uint8_t *bytes; /* BACKLOG_BYTES, aligned for pointers; NULL: refused frames are dropped. */
+    uint8_t *bytes; /* BACKLOG_BYTES, aligned for pointers; nullptr: refused frames are dropped. */
     uint32_t head;  /* The frames are in [head, tail). Both are 0 if there are none. */
     uint32_t tail;
     bool is_stuck;     /* The latest port_backlog_poll() has left frames. */

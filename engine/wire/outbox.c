@@ -13,7 +13,7 @@ __attribute__((noinline)) static void keep(struct outbox *outbox, uint32_t frame
 __attribute__((noinline)) static void note_refused(struct outbox *outbox)
 {
     uint32_t refused = outbox->nic->tx_refused;
-    if (outbox->backlog.bytes == NULL) {
+    if (outbox->backlog.bytes == nullptr) {
         outbox->refused = refused;
         return;
     }
@@ -74,7 +74,7 @@ void outbox_put(struct outbox *outbox, struct nic_address to, const struct wire_
         .to = to,
         .head = head,
         .head_bytes = head_bytes,
-        .body = frame->payload_bytes == 0 ? NULL : frame->payload,
+        .body = frame->payload_bytes == 0 ? nullptr : frame->payload,
         .body_bytes = frame->payload_bytes,
         .is_repeat = frame->is_repeat,
         .goes_alone = frame->goes_alone,

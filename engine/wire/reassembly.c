@@ -75,14 +75,14 @@ bool reassembly_finish(struct reassembly *reassembly,
     memset(bytes, 0, NODE_HEADER_BYTES);
     memcpy(bytes + entry_bytes - PAGE_MARK_BYTES, &reassembly->last_mark, PAGE_MARK_BYTES);
     const struct entry_header *header = entry_header_of(bytes);
-    bool is_intact = entry_check_and_pad(bytes, reassembly->used_bytes, cluster, runs) == NULL;
+    bool is_intact = entry_check_and_pad(bytes, reassembly->used_bytes, cluster, runs) == nullptr;
     bool has_valid_header =
-        (is_intact || entry_header_check(header, cluster) == NULL) &&
+        (is_intact || entry_header_check(header, cluster) == nullptr) &&
         header->term == reassembly->term && header->index == reassembly->index &&
         header->previous_term == reassembly->previous_term &&
         header->position == reassembly->position && header->pages == reassembly->pages &&
         entry_used_bytes(header->body_bytes) == reassembly->used_bytes;
-    if (has_valid_header && is_intact && replicated_check(bytes, runs) == NULL) {
+    if (has_valid_header && is_intact && replicated_check(bytes, runs) == nullptr) {
         reassembly->complete = true;
         return true;
     }

@@ -50,7 +50,7 @@ reassembly_put(struct reassembly *reassembly, uint8_t *bytes, const struct wire_
 
 /* Complete the last page when all fragments have arrived, and check every byte. Returns false if
  * that fails: then the fragments of bad pages have to arrive again, or all if the header is
- * wrong. Lists the runs of the entry in `runs`, unless that is NULL. */
+ * wrong. Lists the runs of the entry in `runs`, unless that is nullptr. */
 MUST_USE bool reassembly_finish(struct reassembly *reassembly,
                                 uint8_t *bytes,
                                 uint64_t cluster,

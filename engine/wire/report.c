@@ -188,7 +188,7 @@ void report_set_text(struct report *report, enum report_item item, const char *t
     }
     char *copy = report->texts[report->numbers[item]];
     (void)snprintf(copy, STATS_TEXT_MAX + 1, "%.*s", (int)STATS_TEXT_MAX,
-                   text != NULL && text[0] != '\0' ? text : REPORT_NONE);
+                   text != nullptr && text[0] != '\0' ? text : REPORT_NONE);
     for (char *c = copy; *c != '\0'; c++) {
         *c = *c < ' ' || *c > '~' ? '?' : *c;
     }
@@ -244,7 +244,7 @@ const struct report_row *report_follower_row(const char *name, uint8_t *node)
     const char *rest = strncmp(name, REPORT_FOLLOWER_PREFIX, bytes) == 0 ? name + bytes : "";
     uint64_t id;
     if (!take_number(&rest, NODE_ID_MAX, '.', &id)) {
-        return NULL;
+        return nullptr;
     }
     *node = (uint8_t)id;
     for (uint32_t item = 0; item < FOLLOWER_ITEMS; item++) {
@@ -252,7 +252,7 @@ const struct report_row *report_follower_row(const char *name, uint8_t *node)
             return &report_follower_rows[item];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void read_item(struct report *report, const struct report_list_item *received)
@@ -329,7 +329,7 @@ void report_receive(struct report *report, const struct wire_frame *reply, struc
                          reply->header.from_incarnation != report->incarnation;
     bool has_changed =
         (!is_first && has_restarted) || (page->first != 0 && page->total != report->total);
-    if (list != NULL && (is_first || has_changed)) {
+    if (list != nullptr && (is_first || has_changed)) {
         list->count = 0;
         list->key_count = 0;
     }
@@ -352,10 +352,10 @@ void report_receive(struct report *report, const struct wire_frame *reply, struc
         memcpy(received.text, item.text, item.text_bytes);
         if (report->next.histogram != STATS_LIST_KEYS) {
             read_item(report, &received);
-        } else if (list != NULL) {
+        } else if (list != nullptr) {
             read_key(list, &received);
         }
-        if (list != NULL && list->count < REPORT_LIST_ITEMS_MAX) {
+        if (list != nullptr && list->count < REPORT_LIST_ITEMS_MAX) {
             list->items[list->count++] = received;
         }
     }
@@ -373,5 +373,5 @@ const struct report_list_item *report_list_find(const struct report_list *list, 
             return &list->items[i];
         }
     }
-    return NULL;
+    return nullptr;
 }

@@ -75,7 +75,7 @@ enum follower_item { FOLLOWER_WINDOW, FOLLOWER_ROUND_TRIP, FOLLOWER_NETWORK, FOL
 
 extern const struct report_row report_follower_rows[FOLLOWER_ITEMS];
 
-/* The row and the node of an item `follower.N.NAME`. NULL for any other name. */
+/* The row and the node of an item `follower.N.NAME`. nullptr for any other name. */
 const struct report_row *report_follower_row(const char *name, uint8_t *node);
 
 /* ---- A report. ---- */
@@ -132,7 +132,7 @@ struct nic_address report_lifeline(const struct report *report);
 
 void report_set(struct report *report, enum report_item item, uint64_t number);
 
-/* Copies up to STATS_TEXT_MAX bytes, unprintable ones as '?'. NULL and "" become REPORT_NONE. */
+/* Copies up to STATS_TEXT_MAX bytes, unprintable ones as '?'. nullptr and "" become REPORT_NONE. */
 void report_set_text(struct report *report, enum report_item item, const char *text);
 
 /* Addresses of more than NODES_MAX nodes are ignored. */
@@ -177,12 +177,12 @@ struct wire_stats report_request(const struct report *report);
 /* Add a decoded STATS_REPLY that answers the latest request. If the node has restarted or has
  * renumbered its items, the report begins again, so the caller must limit its time.
  *
- * `list` may be NULL. Otherwise it is the same for all pages, and the first page empties it. */
+ * `list` may be nullptr. Otherwise it is the same for all pages, and the first page empties it. */
 void report_receive(struct report *report,
                     const struct wire_frame *reply,
                     struct report_list *list);
 
-/* NULL: the list has no such item. */
+/* nullptr: the list has no such item. */
 const struct report_list_item *report_list_find(const struct report_list *list, const char *name);
 
 #endif

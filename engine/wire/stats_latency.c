@@ -78,7 +78,7 @@ void stats_histogram_receive(struct stats_histogram *histogram, const struct wir
         if (strcmp(name, SUM_NAME) == 0) {
             histogram->latency.sum_ns = item.value;
         } else if (strncmp(name, BUCKET_PREFIX, strlen(BUCKET_PREFIX)) == 0) {
-            uint64_t end_ns = strtoull(name + strlen(BUCKET_PREFIX), NULL, 10);
+            uint64_t end_ns = strtoull(name + strlen(BUCKET_PREFIX), nullptr, 10);
             histogram->latency.counts[latency_bucket(end_ns - 1)] += item.value;
         }
     }

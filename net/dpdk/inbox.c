@@ -53,7 +53,7 @@ struct inbox_slot *inbox_reserve(struct inbox *inbox, uint32_t bytes)
         }
     }
     atomic_fetch_add_explicit(&inbox->drop_count, 1, memory_order_relaxed);
-    return NULL;
+    return nullptr;
 }
 
 void inbox_publish(struct inbox_slot *slot)
@@ -80,7 +80,7 @@ const struct inbox_slot *inbox_peek_at(struct inbox *inbox, uint32_t older_count
     uint32_t position = inbox->tail + older_count;
     const struct inbox_slot *slot = slot_at(inbox, position);
     uint32_t sequence = atomic_load_explicit(&slot->sequence, memory_order_acquire);
-    return sequence == position + 1 ? slot : NULL;
+    return sequence == position + 1 ? slot : nullptr;
 }
 
 void inbox_pop(struct inbox *inbox)
@@ -113,7 +113,7 @@ void inbox_rest(struct inbox *inbox)
         return;
     }
     (void)atomic_exchange(&inbox->is_signalled, false);
-    if (inbox_peek(inbox) != NULL) {
+    if (inbox_peek(inbox) != nullptr) {
         inbox_wake(inbox);
     }
 }

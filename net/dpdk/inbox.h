@@ -38,8 +38,8 @@ uint64_t inbox_memory_bytes(uint32_t slot_count, uint32_t packet_bytes_max);
 /* `inbox` has inbox_memory_bytes(). `event_fd` is a borrowed eventfd that does not block, or -1. */
 void inbox_init(struct inbox *inbox, uint32_t slot_count, uint32_t packet_bytes_max, int event_fd);
 
-/* Producer: get a slot for a packet, fill it, and publish it. NULL: the inbox is full or the packet
- * is too long, and the packet is counted as dropped. */
+/* Producer: get a slot for a packet, fill it, and publish it. nullptr: the inbox is full or the
+ * packet is too long, and the packet is counted as dropped. */
 struct inbox_slot *inbox_reserve(struct inbox *inbox, uint32_t bytes);
 void inbox_publish(struct inbox_slot *slot);
 
@@ -47,7 +47,7 @@ void inbox_publish(struct inbox_slot *slot);
  * empty since the previous one, and so may be asleep. */
 void inbox_wake(struct inbox *inbox);
 
-/* Owner: the oldest packet or a later one, or NULL. It stays valid until inbox_pop(). */
+/* Owner: the oldest packet or a later one, or nullptr. It stays valid until inbox_pop(). */
 const struct inbox_slot *inbox_peek(struct inbox *inbox);
 const struct inbox_slot *inbox_peek_at(struct inbox *inbox, uint32_t older_count);
 void inbox_pop(struct inbox *inbox);

@@ -85,19 +85,20 @@ static struct nic_capture *to_nic_capture(struct capture *base)
 
 /* ---- The polling thread ---- */
 
-/* Allocate a buffer for the captured part of a packet. NULL: the packet is counted as dropped. */
+/* Allocate a buffer for the captured part of a packet. nullptr: the packet is counted as dropped.
+ */
 static struct rte_mbuf *buffer_alloc(struct nic_capture *capture, uint32_t packet_bytes)
 {
     if (atomic_load_explicit(&capture->full, memory_order_relaxed)) {
         capture->base.counters.dropped_full++;
-        return NULL;
+        return nullptr;
     }
     TSAN_IGNORE_BEGIN();
     struct rte_mbuf *buffer = rte_pktmbuf_alloc(capture->buffers);
     TSAN_IGNORE_END();
-    if (UNLIKELY(buffer == NULL)) {
+    if (UNLIKELY(buffer == nullptr)) {
         capture->base.counters.dropped_behind++;
-        return NULL;
+        return nullptr;
     }
     TSAN_ACQUIRE(buffer);
     uint32_t bytes = min_u32(packet_bytes, capture->snap_bytes);
@@ -122,10 +123,10 @@ static void packet_queue(struct nic_capture *capture, const struct queued *packe
 static struct rte_mbuf *packet_copy(struct nic_capture *capture, const struct rte_mbuf *packet)
 {
     struct rte_mbuf *buffer = buffer_alloc(capture, packet->pkt_len);
-    if (buffer != NULL) {
+    if (buffer != nullptr) {
         uint8_t *out = rte_pktmbuf_mtod(buffer, uint8_t *);
         const void *bytes = rte_pktmbuf_read(packet, 0, buffer->data_len, out);
-        ASSERT(bytes != NULL);
+        ASSERT(bytes != nullptr);
         if (bytes != out) { /* The packet has one segment, and nothing was copied. */
             memcpy(out, bytes, buffer->data_len);
         }
@@ -139,7 +140,7 @@ void nic_dpdk_capture_received(struct capture *base, struct rte_mbuf **packets, 
     uint64_t cycles = rte_get_tsc_cycles();
     for (uint32_t i = 0; i < count; i++) {
         struct rte_mbuf *buffer = packet_copy(capture, packets[i]);
-        if (buffer != NULL) {
+        if (buffer != nullptr) {
             packet_queue(capture, &(struct queued){buffer, cycles, PCAPNG_IN});
         }
     }
@@ -162,7 +163,7 @@ void nic_dpdk_capture_sent(struct capture *base, uint32_t accepted)
     struct nic_capture *capture = to_nic_capture(base);
     ASSERT(accepted <= capture->out_count);
     for (uint32_t i = 0; i < capture->out_count; i++) {
-        if (capture->out[i].buffer != NULL && i < accepted) {
+        if (capture->out[i].buffer != nullptr && i < accepted) {
             packet_queue(capture, &capture->out[i]);
         } else {
             rte_pktmbuf_free(capture->out[i].buffer);
@@ -208,7 +209,7 @@ static void frame_queue(struct nic_capture *capture,
     bool is_ipv6 = ip_is_v6(frame->from.ip) && ip_is_v6(frame->to.ip);
     uint32_t headers_bytes = is_ipv6 ? HEADERS_IPV6_BYTES : HEADERS_BYTES;
     struct rte_mbuf *buffer = buffer_alloc(capture, headers_bytes + frame_bytes);
-    if (buffer == NULL) {
+    if (buffer == nullptr) {
         return;
     }
     uint8_t headers[HEADERS_IPV6_BYTES];
@@ -279,7 +280,7 @@ static void file_end(struct nic_capture *capture, int error)
     }
 }
 
-/* Convert a queued packet to a block of the file, and free its buffer. NULL: the file is full.
+/* Convert a queued packet to a block of the file, and free its buffer. nullptr: the file is full.
  *
  * rte_pcapng's clock must never go back, or all later times are wrong by centuries. The counters of
  * two CPUs can differ slightly, so `last_cycles` only grows.
@@ -287,17 +288,17 @@ static void file_end(struct nic_capture *capture, int error)
 static struct rte_mbuf *
 block_build(struct nic_capture *capture, const struct queued *packet, uint64_t file_bytes)
 {
-    struct rte_mbuf *block = NULL;
+    struct rte_mbuf *block = nullptr;
     if (packet->cycles > capture->last_cycles) {
         capture->last_cycles = packet->cycles;
     }
     if (!atomic_load_explicit(&capture->full, memory_order_relaxed)) {
         block = pcapng_copy(&capture->port, packet->buffer, capture->last_cycles,
                             (enum pcapng_direction)packet->direction);
-        ASSERT(block != NULL); /* The pool has a block for each packet of a burst. */
+        ASSERT(block != nullptr); /* The pool has a block for each packet of a burst. */
         if (file_bytes + block->pkt_len + STATISTICS_BYTES > capture->bytes_max) {
             rte_pktmbuf_free(block);
-            block = NULL;
+            block = nullptr;
             file_end(capture, 0);
         }
     }
@@ -316,7 +317,7 @@ static void burst_write(struct nic_capture *capture, const struct queued *packet
     for (uint32_t i = 0; i < count; i++) {
         struct rte_mbuf *block =
             block_build(capture, &packets[i], capture->report.file_bytes + bytes);
-        if (block == NULL) {
+        if (block == nullptr) {
             capture->report.dropped_full++;
         } else {
             bytes += block->pkt_len;
@@ -355,10 +356,10 @@ static void *writer_run(void *context)
         burst_write(capture, packets, count);
         if (count == 0 && !stopping) {
             struct timespec nap = {.tv_nsec = NAP_NS};
-            (void)nanosleep(&nap, NULL);
+            (void)nanosleep(&nap, nullptr);
         }
     } while (count > 0 || !stopping);
-    return NULL;
+    return nullptr;
 }
 
 /* ---- Open and close ---- */
@@ -391,7 +392,7 @@ uint64_t nic_dpdk_capture_memory_bytes(const struct capture_file *file, uint32_t
 static int socket_port_open(void)
 {
     captures.socket_ring = rte_ring_create("udp", 2, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
-    if (captures.socket_ring == NULL) {
+    if (captures.socket_ring == nullptr) {
         return -ENOMEM;
     }
     int port_id = rte_eth_from_rings("udp", &captures.socket_ring, 1, &captures.socket_ring, 1, 0);
@@ -434,14 +435,14 @@ static int pools_open(struct nic_capture *capture)
     capture->port.blocks =
         rte_pktmbuf_pool_create(name, WRITE_BURST, 0, 0,
                                 (uint16_t)rte_pcapng_mbuf_size(capture->snap_bytes), SOCKET_ID_ANY);
-    return capture->buffers != NULL && capture->port.blocks != NULL ? 0 : -ENOMEM;
+    return capture->buffers != nullptr && capture->port.blocks != nullptr ? 0 : -ENOMEM;
 }
 
 /* rte_pcapng's clock starts with the first packet that it copies, so copy one now. */
 static int clock_start(struct nic_capture *capture)
 {
     struct rte_mbuf *buffer = rte_pktmbuf_alloc(capture->buffers);
-    if (buffer == NULL || rte_pktmbuf_append(buffer, CAPTURE_SNAP_MIN) == NULL) {
+    if (buffer == nullptr || rte_pktmbuf_append(buffer, CAPTURE_SNAP_MIN) == nullptr) {
         rte_pktmbuf_free(buffer);
         return -ENOMEM;
     }
@@ -450,7 +451,7 @@ static int clock_start(struct nic_capture *capture)
     capture->last_cycles = rte_get_tsc_cycles();
     rte_pktmbuf_free(block);
     rte_pktmbuf_free(buffer);
-    return block == NULL ? -ENOMEM : 0;
+    return block == nullptr ? -ENOMEM : 0;
 }
 
 /* Write the first blocks of the file. */
@@ -461,8 +462,9 @@ static int file_start(struct nic_capture *capture)
     int result = uname(&system);
     ASSERT(result == 0);
     (void)snprintf(text, sizeof text, "%.64s %.64s", system.sysname, system.release);
-    capture->file = rte_pcapng_fdopen(capture->fd, text, system.machine, "thole", NULL);
-    bool is_open = capture->file != NULL && pcapng_add_port(capture->file, capture->port.id) >= 0;
+    capture->file = rte_pcapng_fdopen(capture->fd, text, system.machine, "thole", nullptr);
+    bool is_open =
+        capture->file != nullptr && pcapng_add_port(capture->file, capture->port.id) >= 0;
     off_t bytes = is_open ? lseek(capture->fd, 0, SEEK_CUR) : -1;
     if (bytes <= 0) {
         return -EIO;
@@ -473,7 +475,7 @@ static int file_start(struct nic_capture *capture)
 
 static void capture_free(struct nic_capture *capture)
 {
-    if (capture->file != NULL) {
+    if (capture->file != nullptr) {
         rte_pcapng_close(capture->file);
     }
     rte_mempool_free(capture->buffers);
@@ -499,7 +501,7 @@ static int capture_start(struct nic_capture *capture, struct nic *nic, struct fa
         result = file_start(capture);
     }
     if (result == 0) {
-        result = -pthread_create(&capture->thread, NULL, writer_run, capture);
+        result = -pthread_create(&capture->thread, nullptr, writer_run, capture);
     }
     if (result != 0) {
         fault_set(
@@ -519,7 +521,7 @@ int nic_dpdk_capture_open(struct capture **out,
                           struct fault *fault)
 {
     ASSERT(file->fd >= 0);
-    ASSERT(nic->capture == NULL);
+    ASSERT(nic->capture == nullptr);
     const struct eal_arguments none = {0};
     struct eal_needs needs = {.memory_bytes =
                                   nic_dpdk_capture_memory_bytes(file, packet_bytes_max(nic))};
@@ -546,7 +548,7 @@ int nic_dpdk_capture_open(struct capture **out,
     capture->bytes_max = file->bytes_max;
     capture->fd = file->fd;
     result = capture_start(capture, nic, fault);
-    if (capture->file != NULL) {
+    if (capture->file != nullptr) {
         file->fd = -1; /* rte_pcapng_close() closes it. */
     }
     if (result != 0) {
@@ -564,7 +566,7 @@ void nic_dpdk_capture_close(struct capture *base, struct nic *nic, struct captur
     ASSERT(nic->capture == base);
     ASSERT(capture->out_count == 0);
     atomic_store_explicit(&capture->stopping, true, memory_order_release);
-    int result = pthread_join(capture->thread, NULL);
+    int result = pthread_join(capture->thread, nullptr);
     ASSERT(result == 0);
     const struct capture_counters *counters = &base->counters;
     capture->report.dropped_behind = counters->dropped_behind;
@@ -580,6 +582,6 @@ void nic_dpdk_capture_close(struct capture *base, struct nic *nic, struct captur
         }
     }
     *report = capture->report;
-    nic->capture = NULL;
+    nic->capture = nullptr;
     capture_free(capture);
 }

@@ -63,8 +63,8 @@ static struct rte_mempool *queue_pool_open(const struct port_plan *plan, uint32_
     int near =
         plan->numa_node == NO_NUMA_NODE ? device_polling_socket(plan, number) : SOCKET_ID_ANY;
     uint32_t name = plan->first_number + number;
-    struct rte_mempool *pool = near != SOCKET_ID_ANY ? pool_open(&plan->pool, name, near) : NULL;
-    return pool != NULL ? pool : pool_open(&plan->pool, name, required_socket(plan));
+    struct rte_mempool *pool = near != SOCKET_ID_ANY ? pool_open(&plan->pool, name, near) : nullptr;
+    return pool != nullptr ? pool : pool_open(&plan->pool, name, required_socket(plan));
 }
 
 /* ---- The driver ---- */
@@ -84,7 +84,7 @@ static uint32_t driver_mtu_max(const struct port_plan *plan, const struct rte_et
 {
     char name[IF_NAMESIZE];
     struct interface interface;
-    if (is_shared(plan, info) && if_indextoname(info->if_index, name) != NULL &&
+    if (is_shared(plan, info) && if_indextoname(info->if_index, name) != nullptr &&
         interface_read(name, &interface) == 0) {
         return interface.mtu;
     }
@@ -164,7 +164,7 @@ static int queue_setup(const struct start *start, uint16_t queue_id)
     (void)snprintf(queue->facts.driver, sizeof(queue->facts.driver), "%.31s",
                    start->info.driver_name);
     queue->pool = queue_pool_open(start->plan, queue->number);
-    return queue->pool != NULL ? 0 : -ENOMEM;
+    return queue->pool != nullptr ? 0 : -ENOMEM;
 }
 
 /* A spare pair has the smallest rings, and borrows their buffers from a queue. */
@@ -184,9 +184,9 @@ static int pair_setup(const struct start *start, uint16_t queue_id)
     }
     int result = rte_eth_dev_adjust_nb_rx_tx_desc(id, &rx_descriptors, &tx_descriptors);
     if (result == 0) {
-        result = rte_eth_rx_queue_setup(id, queue_id, rx_descriptors, socket, NULL, queue->pool);
+        result = rte_eth_rx_queue_setup(id, queue_id, rx_descriptors, socket, nullptr, queue->pool);
     }
-    return result == 0 ? rte_eth_tx_queue_setup(id, queue_id, tx_descriptors, socket, NULL)
+    return result == 0 ? rte_eth_tx_queue_setup(id, queue_id, tx_descriptors, socket, nullptr)
                        : result;
 }
 
@@ -242,13 +242,13 @@ static void start_fault(const struct port_plan *plan, int error, struct fault *f
  * at which all queues of the port take turns. */
 static pthread_mutex_t *mutex_choose(const struct start *start, struct nic_queue *queue)
 {
-    if (start->device->guard != NULL) {
+    if (start->device->guard != nullptr) {
         return start->device->guard;
     }
     if (start->pair_count < start->count) {
         return &start->port->queues[0]->own_mutex;
     }
-    return device_reconnects(start->plan) ? &queue->own_mutex : NULL;
+    return device_reconnects(start->plan) ? &queue->own_mutex : nullptr;
 }
 
 /* Other devices refuse a packet only while they are busy. */
@@ -309,7 +309,7 @@ static int start_with_connection(struct start *start, struct fault *fault)
     }
     start->before = &before;
     result = driver_start(start, fault);
-    start->before = NULL;
+    start->before = nullptr;
     link_timer_stop(&wait);
     if (!start->device->exists) {
         link_socket_discard(wait.end, &before); /* The driver of DPDK 22.11 leaves them open. */
@@ -396,7 +396,7 @@ static void device_close(struct nic_device *device, enum nic_kind kind)
     if (device->exists && kind != NIC_PCI) {
         (void)rte_vdev_uninit(device->name);
     }
-    if (device->guard != NULL) {
+    if (device->guard != nullptr) {
         memif_guard_remove(device->id);
     }
     driver_leave(device->guard);
@@ -411,7 +411,7 @@ static bool close_may_wait(void *unused, uint64_t waited_ns)
 
 void devices_close(struct nic_port *port)
 {
-    struct link_wait wait = {&port->plan.link, NULL, &port->connection, {close_may_wait}};
+    struct link_wait wait = {&port->plan.link, nullptr, &port->connection, {close_may_wait}};
     bool has_timer =
         wait.end->is_virtio && port->connection.fd >= 0 && link_timer_start(&wait) == 0;
     for (uint32_t i = 0; i < port->queue_count && port->device_count > 0; i++) {

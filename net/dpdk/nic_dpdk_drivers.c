@@ -37,9 +37,9 @@ static bool file_has(const char *path, const char *line)
     bool found = false;
     if (fstat(fd, &status) == 0 && S_ISREG(status.st_mode) && status.st_size > 0) {
         size_t bytes = (size_t)status.st_size;
-        void *text = mmap(NULL, bytes, PROT_READ, MAP_PRIVATE, fd, 0);
+        void *text = mmap(nullptr, bytes, PROT_READ, MAP_PRIVATE, fd, 0);
         if (text != MAP_FAILED) {
-            found = memmem(text, bytes, line, strlen(line)) != NULL;
+            found = memmem(text, bytes, line, strlen(line)) != nullptr;
             (void)munmap(text, bytes);
         }
     }
@@ -52,15 +52,15 @@ static bool folder_has(const char *folder, const char *line)
     char path[PATH_MAX];
     DIR *files = opendir(folder);
     bool found = false;
-    for (uint32_t i = 0; files != NULL && i < FILES_MAX && !found; i++) {
+    for (uint32_t i = 0; files != nullptr && i < FILES_MAX && !found; i++) {
         const struct dirent *entry = readdir(files);
-        if (entry == NULL) {
+        if (entry == nullptr) {
             break;
         }
         (void)snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
         found = file_has(path, line);
     }
-    if (files != NULL) {
+    if (files != nullptr) {
         (void)closedir(files);
     }
     return found;

@@ -114,10 +114,10 @@ static void output_redirect(struct output *output)
     (void)fflush(stderr);
     output->file = eal.shows_log ? -1 : memfd_create("eal", MFD_CLOEXEC);
     output->errors = stderr;
-    FILE *file = output->file < 0 ? NULL : fdopen(dup(output->file), "w");
-    if (file != NULL) {
+    FILE *file = output->file < 0 ? nullptr : fdopen(dup(output->file), "w");
+    if (file != nullptr) {
         /* Unbuffered like stderr, to keep the order of the output. */
-        (void)setvbuf(file, NULL, _IONBF, 0);
+        (void)setvbuf(file, nullptr, _IONBF, 0);
         stderr = file;
     }
     for (int i = 0; i < 2; i++) {
@@ -222,7 +222,7 @@ static int arguments_choose(const struct eal_needs *needs,
                             char text[3][LINE_BYTES],
                             const char **chosen)
 {
-    bool is_pci = needs->pci != NULL;
+    bool is_pci = needs->pci != nullptr;
     bool chooses_pages = !sets_pages(arguments);
     bool is_huge = needs->huge_pages;
     uint64_t bytes = needs->memory_bytes + EAL_OVERHEAD_BYTES;
@@ -238,15 +238,15 @@ static int arguments_choose(const struct eal_needs *needs,
         const char *value;
         const char *replaced_by;
     } options[] = {
-        {true, "--no-telemetry", NULL, "--no-telemetry --telemetry"},
+        {true, "--no-telemetry", nullptr, "--no-telemetry --telemetry"},
         {true, "-m", text[0], "-m --memory-size --socket-mem --numa-mem"},
-        {!is_pci, "--no-pci", NULL, "--no-pci"},
-        {!is_pci, "--iova-mode=va", NULL, "--iova-mode"},
+        {!is_pci, "--no-pci", nullptr, "--no-pci"},
+        {!is_pci, "--iova-mode=va", nullptr, "--iova-mode"},
         {is_pci, "-a", text[2], "-a --allow"},
-        {chooses_pages, is_huge ? "--in-memory" : "--no-huge", NULL, ""},
-        {chooses_pages && !is_huge, "--no-shconf", NULL, "--no-shconf"},
+        {chooses_pages, is_huge ? "--in-memory" : "--no-huge", nullptr, ""},
+        {chooses_pages && !is_huge, "--no-shconf", nullptr, "--no-shconf"},
         {true, "--lcores", text[1], "-l -c --lcores --coremask"},
-        {would_start_netvsc(), "--vdev=net_vdev_netvsc_off,ignore=1", NULL, ""},
+        {would_start_netvsc(), "--vdev=net_vdev_netvsc_off,ignore=1", nullptr, ""},
     };
     int count = 0;
     chosen[count++] = program_invocation_short_name; /* EAL passes it to openlog(). */
@@ -254,7 +254,7 @@ static int arguments_choose(const struct eal_needs *needs,
         if (options[i].is_wanted && !has_option(arguments, options[i].replaced_by)) {
             chosen[count++] = options[i].option;
             chosen[count] = options[i].value;
-            count += options[i].value != NULL;
+            count += options[i].value != nullptr;
         }
     }
     ASSERT(count < CHOSEN_ARGUMENTS_MAX);
@@ -266,12 +266,12 @@ static int arguments_choose(const struct eal_needs *needs,
  * handler call exit() again: the other handlers run, and the new code counts. */
 static void explain_exit(void)
 {
-    if (eal.starting == NULL) {
+    if (eal.starting == nullptr) {
         return;
     }
     output_restore(eal.starting);
     eal.state = EAL_FAILED;
-    eal.starting = NULL;
+    eal.starting = nullptr;
     (void)fprintf(stderr, "thole: DPDK has ended the process at its start. %s. DPDK said: %s\n",
                   eal.has_arguments ? "Check the arguments after `--` in its list of EAL parameters"
                                     : "`-- --log-level=debug` shows more",
@@ -288,7 +288,7 @@ static int init_redirected(int argc, char **argv)
     output_redirect(&output);
     eal.starting = &output;
     int result = rte_eal_init(argc, argv) < 0 ? -rte_errno : 0;
-    eal.starting = NULL;
+    eal.starting = nullptr;
     output_restore(&output);
     return result;
 }
@@ -396,16 +396,16 @@ static int eal_start_granted(const struct eal_needs *needs,
     eal.has_arguments = arguments->count > 0;
     eal.shows_log = has_option(arguments, "--log-level");
     cookie_io_functions_t functions = {.write = log_write};
-    eal.log = fopencookie(NULL, "w", functions);
-    if (eal.log != NULL) {
-        (void)setvbuf(eal.log, NULL, _IOLBF, BUFSIZ);
+    eal.log = fopencookie(nullptr, "w", functions);
+    if (eal.log != nullptr) {
+        (void)setvbuf(eal.log, nullptr, _IOLBF, BUFSIZ);
         (void)rte_openlog_stream(eal.log); /* Before EAL writes anything. */
     }
     int result = eal_init_quietly(needs, arguments);
     eal.state = result == 0 ? EAL_RUNNING : EAL_FAILED;
     if (result != 0) {
         start_fault(-result, needs, arguments, fault);
-    } else if (needs->pci == NULL) { /* EAL has probed a NIC, and starts even if that fails. */
+    } else if (needs->pci == nullptr) { /* EAL has probed a NIC, and starts even if that fails. */
         eal_forget_errors();
     }
     return result;
@@ -485,10 +485,10 @@ void nic_dpdk_stop(void)
     output_restore(&output);
     ASSERT(result == 0);
     eal.state = EAL_STOPPED;
-    (void)rte_openlog_stream(NULL);
-    if (eal.log != NULL) {
+    (void)rte_openlog_stream(nullptr);
+    if (eal.log != nullptr) {
         (void)fclose(eal.log);
-        eal.log = NULL;
+        eal.log = nullptr;
     }
 }
 

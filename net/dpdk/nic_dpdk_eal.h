@@ -23,7 +23,7 @@ struct eal_needs {
     uint64_t memory_bytes;
     /* Use huge pages if the process can get enough. Otherwise EAL uses small pages. */
     bool huge_pages;
-    const char *pci; /* The NIC to use, which needs huge pages. NULL: EAL scans no PCI bus. */
+    const char *pci; /* The NIC to use, which needs huge pages. nullptr: EAL scans no PCI bus. */
     const char *pci_arguments; /* For its driver, each behind a comma. */
     const char *pci_defaults;  /* The same, for what those do not name. */
     bool has_numa_node;        /* The memory should lie on `numa_node`. */

@@ -52,11 +52,11 @@ static uint32_t destination_of(const struct nic_queue *from, const struct rte_mb
 static void packet_deliver(struct inbox *inbox, const struct rte_mbuf *buffer, bool is_copy)
 {
     struct inbox_slot *slot = inbox_reserve(inbox, buffer->pkt_len);
-    if (UNLIKELY(slot == NULL)) {
+    if (UNLIKELY(slot == nullptr)) {
         return;
     }
     const void *bytes = rte_pktmbuf_read(buffer, 0, buffer->pkt_len, slot->packet);
-    ASSERT(bytes != NULL);
+    ASSERT(bytes != nullptr);
     if (bytes != slot->packet) { /* The packet has one segment, and nothing was copied. */
         memcpy(slot->packet, bytes, buffer->pkt_len);
     }
@@ -142,18 +142,18 @@ uint32_t hand_over_collect(struct nic_queue *queue,
                            bool *are_copies)
 {
     const struct inbox_slot *slot = inbox_peek(queue->inbox);
-    if (slot == NULL) {
+    if (slot == nullptr) {
         return 0;
     }
     *are_copies = slot->is_copy;
     uint32_t count = 0;
-    while (count < buffers_max && slot != NULL && slot->is_copy == *are_copies) {
+    while (count < buffers_max && slot != nullptr && slot->is_copy == *are_copies) {
         struct rte_mbuf *buffer = rte_pktmbuf_alloc(queue->pool);
-        if (UNLIKELY(buffer == NULL)) {
+        if (UNLIKELY(buffer == nullptr)) {
             break; /* The packet waits for the next call. */
         }
         char *packet = rte_pktmbuf_append(buffer, (uint16_t)slot->bytes);
-        ASSERT(packet != NULL); /* A slot is no larger than a buffer. */
+        ASSERT(packet != nullptr); /* A slot is no larger than a buffer. */
         memcpy(packet, slot->packet, slot->bytes);
         buffers[count++] = buffer;
         inbox_pop(queue->inbox);
@@ -204,7 +204,7 @@ static void *stand_in_run(void *context)
             clock_sleep_ns(is_needed ? PORT_STAND_IN_NAP_NS : PORT_ABSENT_NS);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 int hand_over_start(struct nic_port *port)
@@ -218,7 +218,7 @@ int hand_over_start(struct nic_port *port)
 void hand_over_stop(struct nic_port *port)
 {
     if (atomic_exchange(&port->has_stand_in, false)) {
-        int result = pthread_join(port->stand_in, NULL);
+        int result = pthread_join(port->stand_in, nullptr);
         ASSERT(result == 0);
     }
 }

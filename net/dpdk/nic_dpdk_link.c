@@ -21,8 +21,8 @@ static bool is_patient(const struct link_wait *wait, uint64_t begin_ns)
 {
     const struct nic_patience *patience = &wait->patience;
     uint64_t waited_ns = clock_now_ns() - begin_ns;
-    return patience->lasts != NULL ? patience->lasts(patience->context, waited_ns)
-                                   : waited_ns < PORT_LINK_WAIT_NS;
+    return patience->lasts != nullptr ? patience->lasts(patience->context, waited_ns)
+                                      : waited_ns < PORT_LINK_WAIT_NS;
 }
 
 static int unanswered_fault(const struct link_end *end, struct fault *fault)
@@ -75,12 +75,12 @@ static void *timer_run(void *context)
     while (!port_thread_wait(&wait->done, PORT_CHECK_NS)) {
         /* A listener may accept a connection just before it is shut down, so this repeats. */
         if (wait->has_expired ? wait->end->listens : !is_patient(wait, begin_ns)) {
-            int fd = wait->before != NULL ? link_socket_find(wait->end, wait->before)
-                                          : wait->connection->fd;
+            int fd = wait->before != nullptr ? link_socket_find(wait->end, wait->before)
+                                             : wait->connection->fd;
             wait->has_expired |= fd >= 0 && shutdown(fd, SHUT_RDWR) == 0;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 int link_timer_start(struct link_wait *wait)
@@ -92,7 +92,7 @@ int link_timer_start(struct link_wait *wait)
 void link_timer_stop(struct link_wait *wait)
 {
     (void)sem_post(&wait->done);
-    int result = pthread_join(wait->thread, NULL);
+    int result = pthread_join(wait->thread, nullptr);
     ASSERT(result == 0);
 }
 
@@ -164,7 +164,7 @@ int link_memif_finish(const struct link_wait *wait,
         clock_sleep_ns(HANDSHAKE_NAP_NS);
     }
     int fd = memif_guard_hide_connection(device_id, driver_fd);
-    *guard = NULL;
+    *guard = nullptr;
     if (fd < 0) {
         fault_set(fault, FAULT_UNAVAILABLE, "cannot complete the link with %s: %s", wait->end->path,
                   strerror(-fd));

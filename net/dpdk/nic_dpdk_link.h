@@ -27,7 +27,7 @@ static inline bool link_has_connection(const struct link_end *end)
 /* A wait for the other end. The caller sets the first four members. */
 struct link_wait {
     const struct link_end *end;
-    const struct driver_sockets *before; /* The driver's start. NULL: the connection is known. */
+    const struct driver_sockets *before; /* The driver's start. nullptr: the connection is known. */
     struct link_connection *connection;
     struct nic_patience patience;
     bool has_expired;
@@ -43,7 +43,7 @@ void link_timer_stop(struct link_wait *wait);
 /* Complete the start of a virtio device, which has had this `result` so far. */
 MUST_USE int link_virtio_finish(const struct link_wait *wait, int result, struct fault *fault);
 
-/* Wait for the handshake of a memif device. If its guard ends, `*guard` becomes NULL. */
+/* Wait for the handshake of a memif device. If its guard ends, `*guard` becomes nullptr. */
 MUST_USE int link_memif_finish(const struct link_wait *wait,
                                uint16_t device_id,
                                pthread_mutex_t **guard,

@@ -73,7 +73,7 @@ static void *queue_memory(const struct port_plan *plan, uint32_t number, uint64_
 {
     void *near =
         rte_zmalloc_socket("queue", bytes, CACHE_LINE, device_polling_socket(plan, number));
-    return near != NULL ? near : rte_zmalloc("queue", bytes, CACHE_LINE);
+    return near != nullptr ? near : rte_zmalloc("queue", bytes, CACHE_LINE);
 }
 
 static int memory_fault(struct fault *fault)
@@ -86,7 +86,7 @@ static int queues_create(struct nic_port *port, const struct port_plan *plan, st
 {
     for (uint32_t number = 0; number < plan->queue_count; number++) {
         struct nic_queue *queue = queue_memory(plan, number, sizeof(*queue));
-        if (queue == NULL) {
+        if (queue == nullptr) {
             return memory_fault(fault);
         }
         queue->nic.self.ip = plan->config->self.ip;
@@ -99,7 +99,7 @@ static int queues_create(struct nic_port *port, const struct port_plan *plan, st
         queue->event_fd = -1;
         queue->epoll_fd = -1;
         queue->shared_nic = SHARED_NIC_CLOSED;
-        (void)pthread_mutex_init(&queue->own_mutex, NULL);
+        (void)pthread_mutex_init(&queue->own_mutex, nullptr);
         port->udp_ports[number] = queue->nic.self.port;
         port->queues[port->queue_count++] = queue;
     }
@@ -178,7 +178,7 @@ static int numa_node_of(const struct rte_mempool *pool)
 {
     int node = NO_NUMA_NODE;
     void *address = STAILQ_FIRST(&pool->mem_list)->addr;
-    (void)syscall(SYS_get_mempolicy, &node, NULL, 0ul, address, MPOL_F_NODE | MPOL_F_ADDR);
+    (void)syscall(SYS_get_mempolicy, &node, nullptr, 0ul, address, MPOL_F_NODE | MPOL_F_ADDR);
     return node;
 }
 
@@ -223,7 +223,7 @@ static int queue_init(struct nic_queue *queue, const struct port_plan *plan, str
         return 0;
     }
     void *inbox = queue_memory(plan, queue->number, inbox_bytes(plan));
-    if (inbox == NULL) {
+    if (inbox == nullptr) {
         return memory_fault(fault);
     }
     result = hand_over_open(queue, inbox, packet_bytes_max(plan));
@@ -248,7 +248,7 @@ static void segment_listen(const struct nic_port *port, uint64_t nap_ns)
             nic_rx_release(nic, frames, nic_rx_burst(nic, frames, RX_BURST_MAX));
             nic_queue_read_copies(port->queues[number]);
         }
-        (void)nanosleep(&nap, NULL);
+        (void)nanosleep(&nap, nullptr);
     }
 }
 
@@ -257,12 +257,12 @@ static int threads_start(struct nic_port *port, const struct port_plan *plan, st
     struct watch_target target = {
         .kind = port->kind,
         .driver = port->queues[0]->facts.driver,
-        .interface = device_has_interface(port->kind) ? &port->interface : NULL,
+        .interface = device_has_interface(port->kind) ? &port->interface : nullptr,
         .self = port->queues[0]->endpoint.self,
-        .missed_arp = port->missed_arp.arp_fd >= 0 ? &port->missed_arp : NULL,
+        .missed_arp = port->missed_arp.arp_fd >= 0 ? &port->missed_arp : nullptr,
         .shares_address = plan->shares_address,
-        .connection_fd = link_has_connection(&plan->link) ? &port->connection.fd : NULL,
-        .reconnect = device_reconnects(plan) ? devices_reconnect : NULL,
+        .connection_fd = link_has_connection(&plan->link) ? &port->connection.fd : nullptr,
+        .reconnect = device_reconnects(plan) ? devices_reconnect : nullptr,
         .port = port,
         .queue_count = port->queue_count,
     };
@@ -391,7 +391,7 @@ static int requirements_check(const struct nic_port_config *config,
         .is_for_clients = config->is_for_clients,
     };
     int result = 0;
-    if (config->link != NULL) {
+    if (config->link != nullptr) {
         plan->link = *config->link;
     } else {
         result = link_socket_describe(spec, config->connects, &plan->link, fault);
@@ -422,13 +422,13 @@ static struct eal_needs eal_needs_of(const struct port_plan *plan)
         .huge_pages = config->spec->kind == NIC_PCI ||
                       !(config->is_for_clients || link_has_connection(&plan->link)),
         .is_guest = config->is_for_clients && config->eal_argc == 0,
-        .pci = config->spec->kind == NIC_PCI ? config->spec->device : NULL,
+        .pci = config->spec->kind == NIC_PCI ? config->spec->device : nullptr,
         .pci_arguments = config->spec->arguments,
         .pci_defaults = pci_nic_defaults("", config->spec, RTE_VER_YEAR * 100 + RTE_VER_MONTH),
         .has_numa_node = plan->numa_node != NO_NUMA_NODE,
         .numa_node = plan->numa_node,
     };
-    if (config->capture != NULL) {
+    if (config->capture != nullptr) {
         needs.memory_bytes +=
             nic_dpdk_capture_memory_bytes(config->capture, plan->mtu + ETHERNET_BYTES);
     }
@@ -460,12 +460,12 @@ static int xdp_start(struct nic_port *port, struct fault *fault)
     int result = 0;
     for (uint32_t i = 0; i < port->queue_count && result == 0; i++) {
         struct nic_queue *queue = port->queues[i];
-        result =
-            shared_nic_open(&queue->shared_nic, port->plan.shares_address ? &queue->nic.self : NULL,
-                            &port->interface, match.vlan, fault);
+        result = shared_nic_open(&queue->shared_nic,
+                                 port->plan.shares_address ? &queue->nic.self : nullptr,
+                                 &port->interface, match.vlan, fault);
     }
     if (result == 0 && !port->plan.shares_address) {
-        result = shared_nic_open(&port->missed_arp, NULL, &port->interface, match.vlan, fault);
+        result = shared_nic_open(&port->missed_arp, nullptr, &port->interface, match.vlan, fault);
     }
     xdp_mute();
     result = result == 0 ? xdp_attach(&port->xdp, &port->interface, &match, fault) : result;
@@ -524,7 +524,7 @@ int nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, 
         return result;
     }
     struct nic_port *port = rte_zmalloc("port", sizeof(*port), CACHE_LINE);
-    if (port == NULL) {
+    if (port == nullptr) {
         return memory_fault(fault);
     }
     port->kind = config->spec->kind;

@@ -79,7 +79,7 @@ static int pages_populate(struct rte_mempool *pool, int socket)
     size_t bytes = (size_t)pool->size * XDP_OBJECT_BYTES;
     const struct rte_memzone *zone =
         rte_memzone_reserve_aligned(pool->name, bytes, socket, 0, (unsigned)getpagesize());
-    if (zone == NULL) {
+    if (zone == nullptr) {
         return -ENOMEM;
     }
     int count = rte_mempool_populate_iova(pool, zone->addr, RTE_BAD_IOVA, bytes, zone_free,
@@ -105,17 +105,17 @@ struct rte_mempool *pool_open(const struct pool_plan *plan, uint32_t number, int
     struct rte_mempool *pool = rte_mempool_create_empty(
         name, plan->count, (uint32_t)sizeof(struct rte_mbuf) + plan->data_room, cache,
         sizeof(struct rte_pktmbuf_pool_private), socket, flags);
-    if (pool == NULL) {
-        return NULL;
+    if (pool == nullptr) {
+        return nullptr;
     }
     struct rte_pktmbuf_pool_private private = {.mbuf_data_room_size = (uint16_t)plan->data_room};
     rte_pktmbuf_pool_init(pool, &private);
-    if (rte_mempool_set_ops_byname(pool, "stack", NULL) != 0 ||
+    if (rte_mempool_set_ops_byname(pool, "stack", nullptr) != 0 ||
         (is_xdp ? pages_populate(pool, socket) : rte_mempool_populate_default(pool)) !=
             (int)plan->count) {
         rte_mempool_free(pool);
-        return NULL;
+        return nullptr;
     }
-    rte_mempool_obj_iter(pool, rte_pktmbuf_init, NULL);
+    rte_mempool_obj_iter(pool, rte_pktmbuf_init, nullptr);
     return pool;
 }

@@ -23,7 +23,7 @@ struct pool_plan pool_plan(enum nic_kind kind, uint32_t mtu, uint32_t count);
 uint64_t pool_bytes(const struct pool_plan *plan);
 
 /* Create the pool on a NUMA node, or on SOCKET_ID_ANY. `number` counts the queues of this process.
- * NULL: there is no memory. */
+ * nullptr: there is no memory. */
 struct rte_mempool *pool_open(const struct pool_plan *plan, uint32_t number, int socket);
 
 #endif

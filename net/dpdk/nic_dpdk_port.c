@@ -86,7 +86,7 @@ static uint32_t tags_remove(struct nic_queue *queue, struct rte_mbuf **buffers, 
 static uint32_t packets_send(struct nic_queue *queue, struct rte_mbuf **buffers, uint32_t count)
 {
     struct capture *capture = queue->nic.capture;
-    if (UNLIKELY(capture != NULL)) {
+    if (UNLIKELY(capture != nullptr)) {
         nic_dpdk_capture_sending(capture, buffers, count);
     }
     if (UNLIKELY(queue->vlan != 0)) {
@@ -100,7 +100,8 @@ static uint32_t packets_send(struct nic_queue *queue, struct rte_mbuf **buffers,
             ? 0
             : rte_eth_tx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)count);
     vectors_clean();
-    if (queue->ring.map != NULL && UNLIKELY(errno == ENOBUFS)) { /* The driver hides this error. */
+    if (queue->ring.map != nullptr &&
+        UNLIKELY(errno == ENOBUFS)) { /* The driver hides this error. */
         queue->nic.counters.tx_dropped += packet_ring_flush(&queue->ring);
         errno = 0;
     }
@@ -108,7 +109,7 @@ static uint32_t packets_send(struct nic_queue *queue, struct rte_mbuf **buffers,
     atomic_store_explicit(&queue->watch.is_sending, false, memory_order_relaxed);
     ASSERT(sent <= count);
     queue_watch_count(&queue->watch.accepted, sent);
-    if (UNLIKELY(capture != NULL)) {
+    if (UNLIKELY(capture != nullptr)) {
         nic_dpdk_capture_sent(capture, sent);
     }
     if (UNLIKELY(sent < count)) {
@@ -178,7 +179,7 @@ static uint32_t packets_process(struct nic_queue *queue,
     struct rte_mbuf *replies[RX_BURST_MAX];
     uint32_t kept = LIKELY(queue->vlan == 0) ? count : tags_remove(queue, buffers, count);
     /* Capture first: the endpoint writes replies over requests. */
-    if (UNLIKELY(queue->nic.capture != NULL)) {
+    if (UNLIKELY(queue->nic.capture != nullptr)) {
         nic_dpdk_capture_received(queue->nic.capture, buffers, kept);
     }
     uint32_t frame_count = 0;
@@ -205,7 +206,7 @@ driver_receive(struct nic_queue *queue, struct nic_frame *frames, uint32_t frame
         struct rte_mbuf *buffers[RX_BURST_MAX];
         uint32_t own_count = 0;
         wanted = frames_max - count;
-        if (queue->inbox == NULL) {
+        if (queue->inbox == nullptr) {
             received = driver_rx_burst(queue, buffers, wanted);
             own_count = received;
         } else {
@@ -269,8 +270,8 @@ static uint32_t port_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_
                  queue->check_count)) {
         findings_read(queue);
     }
-    queue->held_count = queue->inbox == NULL ? driver_receive(queue, frames, frames_max)
-                                             : both_receive(queue, frames, frames_max);
+    queue->held_count = queue->inbox == nullptr ? driver_receive(queue, frames, frames_max)
+                                                : both_receive(queue, frames, frames_max);
     return queue->held_count;
 }
 
@@ -280,7 +281,7 @@ static void port_rx_release(struct nic *nic, const struct nic_frame *frames, uin
     ASSERT(count <= queue->held_count);
     struct rte_mbuf *buffers[RX_BURST_MAX];
     for (uint32_t i = 0; i < count; i++) {
-        ASSERT(frames[i].owner != NULL);
+        ASSERT(frames[i].owner != nullptr);
         buffers[i] = frames[i].owner;
     }
     if (count > 0) {
@@ -294,14 +295,14 @@ static void port_rx_release(struct nic *nic, const struct nic_frame *frames, uin
 static struct rte_mbuf *packet_alloc(struct nic_queue *queue, uint32_t bytes)
 {
     struct rte_mbuf *buffer = rte_pktmbuf_alloc(queue->pool);
-    if (UNLIKELY(buffer == NULL)) {
+    if (UNLIKELY(buffer == nullptr)) {
         queue->nic.counters.tx_no_buffer++;
         queue_watch_count(&queue->watch.offered, 1);
         if (queue->port->kind ==
             NIC_AF_XDP) { /* Its driver frees sent buffers only within a burst. */
             (void)rte_eth_tx_burst(queue->device_id, queue->queue_id, &buffer, 0);
         }
-        return NULL;
+        return nullptr;
     }
     ASSERT(buffer->data_off + bytes <= buffer->buf_len);
     buffer->data_len = (uint16_t)bytes;
@@ -312,7 +313,7 @@ static struct rte_mbuf *packet_alloc(struct nic_queue *queue, uint32_t bytes)
 void nic_queue_send_arp(struct nic_queue *queue, uint32_t sender_ipv4, uint32_t target_ipv4)
 {
     struct rte_mbuf *buffer = packet_alloc(queue, ETHERNET_PACKET_MIN);
-    if (buffer == NULL) {
+    if (buffer == nullptr) {
         return;
     }
     uint8_t *packet = rte_pktmbuf_mtod(buffer, uint8_t *);
@@ -325,8 +326,8 @@ copy_build(struct nic_queue *queue, const struct nic_send *send, const struct he
 {
     uint32_t payload_bytes = send->head_bytes + send->body_bytes;
     struct rte_mbuf *buffer = packet_alloc(queue, HEADERS_BYTES + payload_bytes);
-    if (UNLIKELY(buffer == NULL)) {
-        return NULL;
+    if (UNLIKELY(buffer == nullptr)) {
+        return nullptr;
     }
     uint8_t *packet = rte_pktmbuf_mtod(buffer, uint8_t *);
     headers_build(packet, &queue->endpoint.self, to, payload_bytes);
@@ -337,7 +338,7 @@ copy_build(struct nic_queue *queue, const struct nic_send *send, const struct he
     return buffer;
 }
 
-/* NULL: the frame is dropped and counted. */
+/* nullptr: the frame is dropped and counted. */
 static struct rte_mbuf *frame_build(struct nic_queue *queue, const struct nic_send *send)
 {
     uint32_t payload_bytes = send->head_bytes + send->body_bytes;
@@ -354,7 +355,7 @@ static struct rte_mbuf *frame_build(struct nic_queue *queue, const struct nic_se
     }
     if (UNLIKELY(!known)) {
         queue->awaits_arp = queue->facts.shares_address || queue->facts.needs_steering;
-        return NULL;
+        return nullptr;
     }
     return copy_build(queue, send, &to);
 }
@@ -369,7 +370,7 @@ static uint32_t port_tx_burst(struct nic *nic, const struct nic_send *sends, uin
     uint32_t unmade = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct rte_mbuf *buffer = frame_build(queue, &sends[i]);
-        if (buffer != NULL) {
+        if (buffer != nullptr) {
             frame_bytes[made] = buffer->pkt_len - HEADERS_BYTES;
             buffers[made++] = buffer;
         } else {
@@ -395,7 +396,7 @@ static uint32_t port_tx_burst(struct nic *nic, const struct nic_send *sends, uin
 static int port_wait_fd(const struct nic *nic)
 {
     const struct nic_queue *queue = (const struct nic_queue *)(const void *)nic;
-    return queue->inbox == NULL ? queue->socket_fd : queue->epoll_fd;
+    return queue->inbox == nullptr ? queue->socket_fd : queue->epoll_fd;
 }
 
 static void port_close(struct nic *nic)

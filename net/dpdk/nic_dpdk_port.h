@@ -48,13 +48,13 @@ struct nic_port_config {
     uint64_t fresh_ns;        /* As in endpoint_init(). */
     uint32_t buffers;         /* In each queue's pool. 0: as many as the driver needs. */
     uint32_t port_count; /* Which this process opens in all; 0: one. EAL reserves memory for all. */
-    const struct capture_file *capture; /* Memory is reserved for it, too; or NULL. */
+    const struct capture_file *capture; /* Memory is reserved for it, too; or nullptr. */
     uint32_t eal_argc;                  /* The arguments after `--`, for EAL. */
     char *const *eal_argv;
     const struct nic_address *peers; /* The open requests their MAC addresses. */
     uint32_t peer_count;
     bool connects;               /* memif and vhost: the other end listens. */
-    const struct link_end *link; /* From link_socket_describe(). NULL: the open calls that. */
+    const struct link_end *link; /* From link_socket_describe(). nullptr: the open calls that. */
     struct nic_patience patience;
     bool is_for_clients; /* It has the ephemeral UDP ports, and may run in any application. */
 };

@@ -53,7 +53,7 @@ struct nic_queue {
     bool is_for_clients;
     bool awaits_arp;        /* The kernel may get the reply that a frame needs. */
     bool is_detached;       /* Its device is being replaced. `mutex` protects this. */
-    pthread_mutex_t *mutex; /* To hold during a burst. NULL: there is no need. */
+    pthread_mutex_t *mutex; /* To hold during a burst. nullptr: there is no need. */
     pthread_mutex_t own_mutex;
     struct shared_nic shared_nic;
     int socket_fd;           /* Of the driver; -1: none. */
@@ -77,7 +77,7 @@ struct nic_device {
     bool exists;
     bool started;
     struct steering steering;
-    pthread_mutex_t *guard; /* Of memif_guard_add(). NULL: the device has none. */
+    pthread_mutex_t *guard; /* Of memif_guard_add(). nullptr: the device has none. */
 };
 
 /* What the queues share. If the open fails, only a part of it is set. */
@@ -110,14 +110,14 @@ extern const struct nic_ops nic_port_ops;
 
 static inline void driver_enter(pthread_mutex_t *mutex)
 {
-    if (mutex != NULL) {
+    if (mutex != nullptr) {
         (void)pthread_mutex_lock(mutex);
     }
 }
 
 static inline void driver_leave(pthread_mutex_t *mutex)
 {
-    if (mutex != NULL) {
+    if (mutex != nullptr) {
         (void)pthread_mutex_unlock(mutex);
     }
 }

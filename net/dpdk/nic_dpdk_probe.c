@@ -98,7 +98,7 @@ static void device_describe(struct probe *probe)
 /* What helps if a driver rejects its device, according to its message. */
 static const char *probe_remedy(enum nic_kind kind, const char *message)
 {
-    if (strstr(message, "PACKET_FANOUT") != NULL) {
+    if (strstr(message, "PACKET_FANOUT") != nullptr) {
         return "DPDK numbers its packet sockets by the ids of the process and the interface, and "
                "another process in this network namespace has the same number. Start again to "
                "get another one";

@@ -132,7 +132,7 @@ static void ring_rx_release(struct nic *nic, const struct nic_frame *frames, uin
     ASSERT(count <= port->held_count);
     struct rte_mbuf *buffers[RX_BURST_MAX];
     for (uint32_t i = 0; i < count; i++) {
-        ASSERT(frames[i].owner != NULL);
+        ASSERT(frames[i].owner != nullptr);
         buffers[i] = frames[i].owner;
     }
     if (count > 0) {
@@ -153,7 +153,7 @@ static struct ring_port *destination_find(const struct ring_port *port, struct n
             return &group->ports[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void frame_write(const struct ring_port *port,
@@ -214,7 +214,7 @@ static uint32_t buffers_alloc(struct ring_port *port, struct rte_mbuf **buffers,
     uint32_t allocated = 0;
     while (allocated < count) {
         buffers[allocated] = rte_pktmbuf_alloc(port->tx_pool);
-        if (buffers[allocated] == NULL) {
+        if (buffers[allocated] == nullptr) {
             break;
         }
         allocated++;
@@ -239,7 +239,7 @@ static uint32_t ring_tx_burst(struct nic *nic, const struct nic_send *sends, uin
     uint32_t destination_count = 0;
     for (uint32_t i = 0; i < count && used < buffer_count; i++) {
         const struct ring_port *to = destination_find(port, sends[i].to);
-        if (UNLIKELY(to == NULL)) {
+        if (UNLIKELY(to == nullptr)) {
             nic->counters.tx_unknown++;
             continue;
         }
@@ -276,10 +276,10 @@ static int ring_wait_fd(const struct nic *nic)
 static void ring_empty(struct rte_ring *ring)
 {
     struct rte_mbuf *buffers[RX_BURST_MAX];
-    uint32_t count = rte_ring_dequeue_burst(ring, (void **)buffers, RX_BURST_MAX, NULL);
+    uint32_t count = rte_ring_dequeue_burst(ring, (void **)buffers, RX_BURST_MAX, nullptr);
     while (count > 0) {
         rte_pktmbuf_free_bulk(buffers, count);
-        count = rte_ring_dequeue_burst(ring, (void **)buffers, RX_BURST_MAX, NULL);
+        count = rte_ring_dequeue_burst(ring, (void **)buffers, RX_BURST_MAX, nullptr);
     }
 }
 
@@ -301,7 +301,7 @@ static void group_free(struct ring_group *group)
         if (group->ports[i].has_device) {
             device_close(&group->ports[i]);
         }
-        if (group->ports[i].rx_ring != NULL) {
+        if (group->ports[i].rx_ring != nullptr) {
             ring_empty(group->ports[i].rx_ring);
         }
     }
@@ -393,19 +393,19 @@ static struct rte_mempool *pool_open(const char *name, const struct nic_ring_con
     struct rte_mempool *pool = rte_mempool_create_empty(
         name, config->buffers, (uint32_t)sizeof(struct rte_mbuf) + room_bytes, cache,
         sizeof(struct rte_pktmbuf_pool_private), SOCKET_ID_ANY, RTE_MEMPOOL_F_NO_IOVA_CONTIG);
-    if (pool == NULL) {
-        return NULL;
+    if (pool == nullptr) {
+        return nullptr;
     }
     struct rte_pktmbuf_pool_private own = {.mbuf_data_room_size = (uint16_t)room_bytes};
     rte_pktmbuf_pool_init(pool, &own);
     /* The sender's thread and all receivers' threads use this pool. With RTS synchronisation no
      * thread waits for one that was preempted during an operation. */
-    if (rte_mempool_set_ops_byname(pool, "ring_mt_rts", NULL) != 0 ||
+    if (rte_mempool_set_ops_byname(pool, "ring_mt_rts", nullptr) != 0 ||
         rte_mempool_populate_default(pool) < 0) {
         rte_mempool_free(pool);
-        return NULL;
+        return nullptr;
     }
-    rte_mempool_obj_iter(pool, buffer_init, NULL);
+    rte_mempool_obj_iter(pool, buffer_init, nullptr);
     return pool;
 }
 
@@ -416,10 +416,11 @@ static int port_start(const struct ring_port *port)
     uint16_t tx_count = (uint16_t)port->group->count;
     int result = rte_eth_dev_configure(port->port_id, 1, tx_count, &plain);
     if (result == 0) {
-        result = rte_eth_rx_queue_setup(port->port_id, 0, RING_DESCRIPTORS, 0, NULL, port->tx_pool);
+        result =
+            rte_eth_rx_queue_setup(port->port_id, 0, RING_DESCRIPTORS, 0, nullptr, port->tx_pool);
     }
     for (uint16_t i = 0; i < tx_count && result == 0; i++) {
-        result = rte_eth_tx_queue_setup(port->port_id, i, RING_DESCRIPTORS, 0, NULL);
+        result = rte_eth_tx_queue_setup(port->port_id, i, RING_DESCRIPTORS, 0, nullptr);
     }
     return result == 0 ? rte_eth_dev_start(port->port_id) : result;
 }
@@ -430,14 +431,14 @@ port_memory_open(struct ring_port *port, uint32_t index, const struct nic_ring_c
     char name[NAME_BYTES];
     (void)snprintf(name, sizeof(name), "thole%u_%u", port->group->number, index);
     port->tx_pool = pool_open(name, config);
-    if (port->tx_pool == NULL) {
+    if (port->tx_pool == nullptr) {
         return -ENOMEM;
     }
     /* With RTS synchronisation a sender that is preempted during an enqueue does not block the
      * others. */
     port->rx_ring = rte_ring_create(name, config->slots, SOCKET_ID_ANY,
                                     RING_F_MP_RTS_ENQ | RING_F_SC_DEQ | RING_F_EXACT_SZ);
-    return port->rx_ring == NULL ? -ENOMEM : 0;
+    return port->rx_ring == nullptr ? -ENOMEM : 0;
 }
 
 static int port_device_open(struct ring_port *port, uint32_t index)
@@ -492,14 +493,14 @@ int nic_dpdk_ring_open(struct nic **nics, const struct nic_ring_config *given, s
     struct ring_group *group = rte_zmalloc(
         "ring group", sizeof(*group) + config.count * sizeof(group->ports[0]), CACHE_LINE);
     result = -ENOMEM;
-    if (group != NULL) {
+    if (group != nullptr) {
         group->number = group_number++;
         group->count = config.count;
         group->open_count = config.count;
         result = group_fill(group, &config);
     }
     if (result != 0) {
-        if (group != NULL) {
+        if (group != nullptr) {
             group_free(group);
         }
         fault_set(fault, FAULT_ENVIRONMENT,

@@ -50,7 +50,7 @@ static bool rule_create(const struct steering *steering, uint16_t queue, struct 
     };
     struct rte_flow_error error;
     return rte_flow_validate(steering->device_id, &ingress, pattern, actions, &error) == 0 &&
-           rte_flow_create(steering->device_id, &ingress, pattern, actions, &error) != NULL;
+           rte_flow_create(steering->device_id, &ingress, pattern, actions, &error) != nullptr;
 }
 
 /* Drivers disagree about the item for a VLAN. tap truncates its id, and mlx5 with Verbs requires

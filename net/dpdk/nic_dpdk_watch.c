@@ -65,7 +65,7 @@ static bool is_readdressed(const struct watch_target *target, const struct inter
     if (interface_is_local_address(ip_to_v4(target->self.address.ip)) == target->shares_address) {
         return false; /* The list of addresses takes memory, so it only confirms a change. */
     }
-    int found = interface_kernel_address(ip_to_v4(target->self.address.ip), NULL, holder, text);
+    int found = interface_kernel_address(ip_to_v4(target->self.address.ip), nullptr, holder, text);
     return found >= 0 && (found > 0) != target->shares_address;
 }
 
@@ -91,7 +91,7 @@ static bool link_is_up(const struct watch_target *target)
     if (is_ena(target)) {
         return true;
     }
-    if (target->connection_fd != NULL) {
+    if (target->connection_fd != nullptr) {
         return link_socket_is_connected(*target->connection_fd);
     }
     struct rte_eth_link link;
@@ -146,7 +146,7 @@ queue_check(struct port_watch *watch, struct queue_watch *queue, struct device_s
         .is_link_up = device->is_link_up,
     };
     bool is_link = nic_kind_is_link(watch->target.kind);
-    bool has_device = watch->target.connection_fd == NULL || device->is_link_up;
+    bool has_device = watch->target.connection_fd == nullptr || device->is_link_up;
     if (queue->socket_fd >= 0 && driver_socket_is_unbound(queue->socket_fd)) {
         fail(watch, NIC_PORT_REMOVED);
     }
@@ -182,12 +182,12 @@ static void check(struct port_watch *watch)
 {
     const struct watch_target *target = &watch->target;
     struct device_sample device = {
-        .is_link_up = target->interface != NULL ? interface_watch(watch) : link_is_up(target),
+        .is_link_up = target->interface != nullptr ? interface_watch(watch) : link_is_up(target),
     };
-    if (target->connection_fd != NULL && target->reconnect == NULL && !device.is_link_up) {
+    if (target->connection_fd != nullptr && target->reconnect == nullptr && !device.is_link_up) {
         fail(watch, NIC_PORT_REMOVED);
     }
-    if (target->missed_arp != NULL) {
+    if (target->missed_arp != nullptr) {
         shared_nic_answer(target->missed_arp, &target->self);
     }
     for (uint32_t i = 0; i < watch->target.queue_count; i++) {
@@ -230,7 +230,8 @@ static void *watch_run(void *context)
                        rte_thread_register() == 0;
     unsigned lists[] = {watch->timer_lcore, rte_lcore_id()};
     while (!port_thread_wait(&watch->stop, PORT_CHECK_NS)) {
-        if (watch->target.reconnect != NULL && !atomic_load(&watch->target.queues[0]->is_link_up)) {
+        if (watch->target.reconnect != nullptr &&
+            !atomic_load(&watch->target.queues[0]->is_link_up)) {
             reconnect(watch);
         }
         if (runs_timers) {
@@ -242,7 +243,7 @@ static void *watch_run(void *context)
     if (runs_timers) {
         rte_thread_unregister();
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Only a NIC has such events, and it is one device. */
@@ -254,7 +255,7 @@ static uint16_t events_device(const struct port_watch *watch)
 /* A device that may be replaced gets no callbacks. */
 static bool has_events(const struct port_watch *watch)
 {
-    return watch->target.reconnect == NULL;
+    return watch->target.reconnect == nullptr;
 }
 
 static void events_unregister(struct port_watch *watch)
@@ -273,8 +274,8 @@ int port_thread_start(pthread_t *thread, void *(*run)(void *), void *context)
     sigset_t before;
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int result = -pthread_create(thread, NULL, run, context);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int result = -pthread_create(thread, nullptr, run, context);
+    (void)pthread_sigmask(SIG_SETMASK, &before, nullptr);
     return result;
 }
 
@@ -326,7 +327,7 @@ void port_watch_stop(struct port_watch *watch)
         return;
     }
     (void)sem_post(&watch->stop);
-    int result = pthread_join(watch->thread, NULL);
+    int result = pthread_join(watch->thread, nullptr);
     ASSERT(result == 0);
     events_unregister(watch);
     watch->is_running = false;

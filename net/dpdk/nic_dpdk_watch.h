@@ -46,12 +46,13 @@ struct nic_port;
 struct watch_target {
     enum nic_kind kind;
     const char *driver;
-    const struct interface *interface; /* As the open found it. NULL: the kernel has none. */
+    const struct interface *interface; /* As the open found it. nullptr: the kernel has none. */
     struct headers_end self;
-    const struct shared_nic *missed_arp; /* The thread answers its requests. May be NULL. */
+    const struct shared_nic *missed_arp; /* The thread answers its requests. May be nullptr. */
     bool shares_address;
-    const int *connection_fd; /* Of a link: see nic_dpdk_link.h. NULL: the driver knows its link. */
-    /* The thread calls this while the connection is lost. NULL: the port fails instead. */
+    const int
+        *connection_fd; /* Of a link: see nic_dpdk_link.h. nullptr: the driver knows its link. */
+    /* The thread calls this while the connection is lost. nullptr: the port fails instead. */
     int (*reconnect)(struct nic_port *port, struct nic_patience patience, struct fault *fault);
     struct nic_port *port;
     uint32_t queue_count;

@@ -17,7 +17,7 @@ void endpoint_init(struct endpoint *endpoint,
     endpoint->counters = counters;
     endpoint->accept = (struct nic_accept){0};
     endpoint->gateway = (struct endpoint_gateway){0};
-    endpoint->statics = NULL;
+    endpoint->statics = nullptr;
     endpoint->only_learns = false;
     endpoint->arp = (struct endpoint_answers){0};
     endpoint->echoes = (struct endpoint_answers){0};
@@ -161,7 +161,7 @@ hop_by_routes(struct endpoint *endpoint, uint32_t ipv4, uint64_t now_ns)
 {
     uint32_t uncached = 0;
     uint32_t *hop = neighbours_hop(&endpoint->neighbours, ipv4, now_ns);
-    hop = hop != NULL ? hop : &uncached;
+    hop = hop != nullptr ? hop : &uncached;
     if (UNLIKELY(*hop == 0)) {
         *hop = endpoint->gateway.find(endpoint->gateway.routes, ipv4);
     }
@@ -183,7 +183,7 @@ static inline uint32_t next_hop(struct endpoint *endpoint, uint32_t ipv4, uint64
 uint32_t
 endpoint_silent_hop(struct endpoint *endpoint, uint32_t ipv4, uint64_t patience_ns, uint64_t now_ns)
 {
-    if (neighbours_peek(&endpoint->neighbours, ipv4, now_ns) != NULL) {
+    if (neighbours_peek(&endpoint->neighbours, ipv4, now_ns) != nullptr) {
         return 0;
     }
     uint32_t hop = next_hop(endpoint, ipv4, now_ns);
@@ -195,8 +195,8 @@ __attribute__((noinline)) static bool
 learn_static(struct endpoint *endpoint, uint32_t ipv4, uint64_t now_ns, struct mac *mac)
 {
     const struct neighbour_list *statics = endpoint->statics;
-    uint32_t place = statics != NULL ? neighbour_list_find(statics, ipv4) : 0;
-    if (statics == NULL || place == statics->count) {
+    uint32_t place = statics != nullptr ? neighbour_list_find(statics, ipv4) : 0;
+    if (statics == nullptr || place == statics->count) {
         return false;
     }
     *mac = statics->entries[place].mac;
@@ -229,7 +229,7 @@ bool endpoint_route(struct endpoint *endpoint,
         return true;
     }
     const struct mac *heard = neighbours_peek(&endpoint->neighbours, ipv4, now_ns);
-    if (heard == NULL) {
+    if (heard == nullptr) {
         endpoint->counters->tx_unresolved++;
         return false;
     }

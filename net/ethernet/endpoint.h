@@ -34,7 +34,7 @@ struct endpoint_gateway {
 struct endpoint {
     struct headers_end self;
     struct endpoint_gateway gateway;
-    const struct neighbour_list *statics; /* These need no ARP. It may be NULL. */
+    const struct neighbour_list *statics; /* These need no ARP. It may be nullptr. */
     struct nic_counters *counters;
     struct nic_accept accept;
     bool only_learns; /* From ARP requests: another endpoint of this address replies. */

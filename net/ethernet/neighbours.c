@@ -39,7 +39,7 @@ static struct neighbour *entry_find(struct neighbours *neighbours, uint32_t ipv4
             return &set[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool
@@ -80,12 +80,12 @@ entry_to_replace(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
     return worst;
 }
 
-/* Add an unresolved entry. NULL: that would evict a valid neighbour, which a lookup must not. */
+/* Add an unresolved entry. nullptr: that would evict a valid neighbour, which a lookup must not. */
 static struct neighbour *entry_add(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
 {
     struct neighbour *replaced = entry_to_replace(neighbours, ipv4, now_ns);
     if (is_valid(neighbours, replaced, now_ns)) {
-        return NULL;
+        return nullptr;
     }
     *replaced = (struct neighbour){.ipv4 = ipv4, .seen_ns = now_ns};
     return replaced;
@@ -94,13 +94,13 @@ static struct neighbour *entry_add(struct neighbours *neighbours, uint32_t ipv4,
 const struct mac *neighbours_peek(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
 {
     const struct neighbour *entry = entry_find(neighbours, ipv4);
-    return entry != NULL && is_valid(neighbours, entry, now_ns) ? &entry->mac : NULL;
+    return entry != nullptr && is_valid(neighbours, entry, now_ns) ? &entry->mac : nullptr;
 }
 
 void neighbours_keep_router(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
 {
     struct neighbour *entry = entry_find(neighbours, ipv4);
-    if (UNLIKELY(entry == NULL)) {
+    if (UNLIKELY(entry == nullptr)) {
         entry = entry_to_replace(neighbours, ipv4, now_ns);
         *entry = (struct neighbour){.ipv4 = ipv4, .seen_ns = now_ns};
         entry->requested_ns = now_ns - NEIGHBOUR_REQUEST_NS; /* A request is due. */
@@ -111,8 +111,8 @@ void neighbours_keep_router(struct neighbours *neighbours, uint32_t ipv4, uint64
 uint32_t *neighbours_hop(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns)
 {
     struct neighbour *entry = entry_find(neighbours, ipv4);
-    entry = entry != NULL ? entry : entry_add(neighbours, ipv4, now_ns);
-    return entry != NULL ? &entry->hop_ipv4 : NULL;
+    entry = entry != nullptr ? entry : entry_add(neighbours, ipv4, now_ns);
+    return entry != nullptr ? &entry->hop_ipv4 : nullptr;
 }
 
 void neighbours_forget_hops(struct neighbours *neighbours)
@@ -125,7 +125,7 @@ void neighbours_forget_hops(struct neighbours *neighbours)
 uint64_t neighbours_unanswered_ns(struct neighbours *neighbours, uint32_t ipv4)
 {
     const struct neighbour *entry = entry_find(neighbours, ipv4);
-    bool is_unanswered = entry != NULL && mac_equal(&entry->mac, &(struct mac){{0}}) &&
+    bool is_unanswered = entry != nullptr && mac_equal(&entry->mac, &(struct mac){{0}}) &&
                          entry->requested_ns > entry->seen_ns;
     return is_unanswered ? entry->requested_ns - entry->seen_ns : 0;
 }
@@ -134,9 +134,9 @@ enum neighbour_lookup
 neighbours_find(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns, struct mac *mac)
 {
     struct neighbour *entry = entry_find(neighbours, ipv4);
-    if (entry == NULL) {
+    if (entry == nullptr) {
         entry = entry_add(neighbours, ipv4, now_ns);
-        if (entry != NULL) {
+        if (entry != nullptr) {
             entry->requested_ns = now_ns;
         }
         return NEIGHBOUR_UNKNOWN;
@@ -180,7 +180,7 @@ enum neighbour_change neighbours_learn(struct neighbours *neighbours,
 {
     ASSERT(mac_is_unicast(mac));
     struct neighbour *entry = entry_find(neighbours, ipv4);
-    if (LIKELY(entry != NULL)) {
+    if (LIKELY(entry != nullptr)) {
         return entry_update(entry, mac, now_ns);
     }
     entry = entry_to_replace(neighbours, ipv4, now_ns);
@@ -197,5 +197,5 @@ enum neighbour_change neighbours_refresh(struct neighbours *neighbours,
 {
     ASSERT(mac_is_unicast(mac));
     struct neighbour *entry = entry_find(neighbours, ipv4);
-    return entry == NULL ? NEIGHBOUR_SAME : entry_update(entry, mac, now_ns);
+    return entry == nullptr ? NEIGHBOUR_SAME : entry_update(entry, mac, now_ns);
 }

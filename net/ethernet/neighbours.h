@@ -56,14 +56,14 @@ void neighbours_init(struct neighbours *neighbours, uint64_t fresh_ns);
 enum neighbour_lookup
 neighbours_find(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns, struct mac *mac);
 
-/* The MAC address, without a request or a new entry. NULL: it is unknown or has expired. */
+/* The MAC address, without a request or a new entry. nullptr: it is unknown or has expired. */
 const struct mac *neighbours_peek(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns);
 
 /* Give a router an entry, also in a full set. Its packets carry the addresses of other hosts, so by
  * age alone those hosts would evict it. */
 void neighbours_keep_router(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns);
 
-/* Where the table keeps the next hop to a destination. NULL: it has no room. */
+/* Where the table keeps the next hop to a destination. nullptr: it has no room. */
 uint32_t *neighbours_hop(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns);
 void neighbours_forget_hops(struct neighbours *neighbours);
 

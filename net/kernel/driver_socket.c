@@ -28,7 +28,7 @@ static int descriptors_end(void)
 {
     char text[TEXT_BYTES];
     file_read_value("FDSize:", text, sizeof text, "/proc/thread-self/status");
-    unsigned long end = strtoul(text, NULL, 10);
+    unsigned long end = strtoul(text, nullptr, 10);
     return (int)(end > 0 && end < DRIVER_FDS_MAX ? end : DRIVER_FDS_MAX);
 }
 
@@ -68,10 +68,10 @@ void driver_socket_discard(int fd, uint64_t inode)
     struct file_lines lines;
     file_lines_open(&lines, "/proc/self/maps");
     while (file_lines_next(&lines)) {
-        if (strstr(lines.line, name) != NULL) { /* The line begins with BEGIN-END. */
-            char *dash = NULL;
+        if (strstr(lines.line, name) != nullptr) { /* The line begins with BEGIN-END. */
+            char *dash = nullptr;
             uintptr_t begin = strtoull(lines.line, &dash, 16);
-            (void)munmap((void *)begin, strtoull(dash + 1, NULL, 16) - begin);
+            (void)munmap((void *)begin, strtoull(dash + 1, nullptr, 16) - begin);
         }
     }
     file_lines_close(&lines);

@@ -115,10 +115,10 @@ static int state_read(struct interface *interface)
 static uint32_t linux_version_read(void)
 {
     struct utsname names = {0};
-    char *rest = NULL;
+    char *rest = nullptr;
     (void)uname(&names);
     unsigned long major = strtoul(names.release, &rest, 10);
-    return (uint32_t)(1000 * major + (*rest == '.' ? strtoul(rest + 1, NULL, 10) : 0));
+    return (uint32_t)(1000 * major + (*rest == '.' ? strtoul(rest + 1, nullptr, 10) : 0));
 }
 
 int interface_read(const char *name, struct interface *interface)
@@ -142,7 +142,7 @@ int interface_read(const char *name, struct interface *interface)
 
 int interface_refresh(struct interface *interface)
 {
-    if (if_indextoname(interface->index, interface->name) == NULL) {
+    if (if_indextoname(interface->index, interface->name) == nullptr) {
         return errno == ENXIO ? -ENODEV : -errno;
     }
     return state_read(interface);
@@ -219,14 +219,14 @@ int interface_kernel_address(uint32_t ipv4,
                              char holder[INTERFACE_NAME_BYTES],
                              char text[INTERFACE_ADDRESS_BYTES])
 {
-    struct ifaddrs *list = NULL;
+    struct ifaddrs *list = nullptr;
     bool found = false;
     if (getifaddrs(&list) != 0) {
         return -errno;
     }
-    for (const struct ifaddrs *entry = list; entry != NULL && !found; entry = entry->ifa_next) {
+    for (const struct ifaddrs *entry = list; entry != nullptr && !found; entry = entry->ifa_next) {
         struct sockaddr_in address;
-        if (entry->ifa_addr == NULL || entry->ifa_addr->sa_family != AF_INET) {
+        if (entry->ifa_addr == nullptr || entry->ifa_addr->sa_family != AF_INET) {
             continue;
         }
         memcpy(&address, entry->ifa_addr, sizeof(address));
@@ -234,7 +234,7 @@ int interface_kernel_address(uint32_t ipv4,
         (void)snprintf(holder, INTERFACE_NAME_BYTES, "%.*s", (int)strcspn(entry->ifa_name, ":"),
                        entry->ifa_name);
         found = (ipv4 == 0 || ntohl(address.sin_addr.s_addr) == ipv4) &&
-                (name == NULL || strcmp(name, holder) == 0);
+                (name == nullptr || strcmp(name, holder) == 0);
         if (found) {
             (void)inet_ntop(AF_INET, &address.sin_addr, text, INTERFACE_ADDRESS_BYTES);
         }

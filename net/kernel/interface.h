@@ -56,8 +56,8 @@ bool interface_has_ipv6(const char *name);
 /* Whether the kernel has this address, or a local route for it. It allocates no memory. */
 bool interface_is_local_address(uint32_t ipv4);
 
-/* Find an IPv4 address of the kernel. An `ipv4` of 0 stands for any address, a `name` of NULL for
- * any interface. Returns 1 and the first match, 0 if there is none, or -errno. */
+/* Find an IPv4 address of the kernel. An `ipv4` of 0 stands for any address, a `name` of nullptr
+ * for any interface. Returns 1 and the first match, 0 if there is none, or -errno. */
 MUST_USE int interface_kernel_address(uint32_t ipv4,
                                       const char *name,
                                       char holder[INTERFACE_NAME_BYTES],

@@ -62,7 +62,7 @@ static void rights_fault(const struct nic_spec *spec, const char *right, struct 
     const char *advice = "Run it as root, in a namespace of its own (`unshare -Urn`), or grant it:";
     const char *remedy =
         "which thole thole-bench | sudo xargs -n1 setcap cap_net_raw,cap_net_admin+ep";
-    if (getenv("NOTIFY_SOCKET") != NULL) {
+    if (getenv("NOTIFY_SOCKET") != nullptr) {
         advice = "Add the lines of \"As a service\" in the manual's network.md with";
         remedy = "systemctl edit thole@N";
     } else if (spec->kind == NIC_AF_XDP) {
@@ -140,7 +140,7 @@ int interface_address_check(const struct nic_spec *spec, uint32_t ipv4, struct f
     }
     char interface[INTERFACE_NAME_BYTES];
     char text[INTERFACE_ADDRESS_BYTES];
-    int found = interface_kernel_address(ipv4, NULL, interface, text);
+    int found = interface_kernel_address(ipv4, nullptr, interface, text);
     if (found <= 0) {
         return found == 0 ? 0 : addresses_fault(found, fault);
     }
@@ -244,7 +244,7 @@ use_check(const struct nic_spec *spec, const struct interface *interface, struct
         return 0;
     }
     if ((is_bond(link->master_kind) || link->master_kind[0] == '\0') &&
-        if_indextoname(link->master_index, master) != NULL) {
+        if_indextoname(link->master_index, master) != nullptr) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%s is a member of %s. A port on it misses the packets of the other members, and "
                   "may disconnect the machine. Add `,force` if that is fine, or use %s itself:",

@@ -25,7 +25,7 @@
 static const char *last_name(const char *path)
 {
     const char *slash = strrchr(path, '/');
-    return slash == NULL ? path : slash + 1;
+    return slash == nullptr ? path : slash + 1;
 }
 
 static int
@@ -35,7 +35,7 @@ path_resolve(const struct nic_spec *spec, char path[LINK_PATH_BYTES], struct fau
     char given[NIC_DEVICE_BYTES + 1];
     char folder[PATH_MAX];
     (void)snprintf(given, sizeof given, "%.*s.", (int)(name - spec->device), spec->device);
-    if (realpath(given, folder) == NULL) {
+    if (realpath(given, folder) == nullptr) {
         int error = errno;
         bool may_appear = spec->kind == NIC_VIRTIO && error == ENOENT;
         fault_set(fault, may_appear ? FAULT_UNAVAILABLE : FAULT_ENVIRONMENT,
@@ -45,7 +45,7 @@ path_resolve(const struct nic_spec *spec, char path[LINK_PATH_BYTES], struct fau
         return -error;
     }
     if ((size_t)snprintf(path, LINK_PATH_BYTES, "%s/%s", folder, name) >= LINK_PATH_BYTES ||
-        strpbrk(path, ",=[") != NULL) {
+        strpbrk(path, ",=[") != nullptr) {
         fault_set(fault, FAULT_USAGE,
                   "cannot use the socket %.200s/%s: its whole path may have at most %u bytes, and "
                   "none of the characters `,=[`. Choose another path",
@@ -61,14 +61,14 @@ static void vdev_describe(const char *device, struct link_end *end)
     const char *path = strstr(device, ",path=");
     const char *driver =
         device + (strncmp(device, "net_", strlen("net_")) == 0 ? strlen("net_") : 0);
-    if (path == NULL || strncmp(driver, "virtio_user", strlen("virtio_user")) != 0) {
+    if (path == nullptr || strncmp(driver, "virtio_user", strlen("virtio_user")) != 0) {
         return;
     }
     path += strlen(",path=");
     struct stat status;
     (void)snprintf(end->path, sizeof end->path, "%.*s", (int)strcspn(path, ","), path);
     end->is_virtio = stat(end->path, &status) != 0 || !S_ISCHR(status.st_mode);
-    end->listens = strstr(device, ",server=1") != NULL;
+    end->listens = strstr(device, ",server=1") != nullptr;
     if (!end->is_virtio) {
         end->path[0] = '\0';
     }

@@ -30,7 +30,7 @@ static void kernel_request(int bus, struct nlmsghdr *request, mnl_cb_t parse, vo
 {
     alignas(struct nlmsghdr) uint8_t reply[REPLY_BYTES];
     struct mnl_socket *kernel = mnl_socket_open2(bus, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (kernel == NULL) {
+    if (kernel == nullptr) {
         return;
     }
     request->nlmsg_flags = NLM_F_REQUEST;
@@ -53,10 +53,10 @@ static int attribute_enter(const struct nlattr *attribute, void *table)
     return MNL_CB_OK;
 }
 
-/* Copy the first `bytes` bytes of an attribute's payload. False: it has fewer, or is NULL. */
+/* Copy the first `bytes` bytes of an attribute's payload. False: it has fewer, or is nullptr. */
 static bool value_copy(const struct nlattr *attribute, void *value, uint32_t bytes)
 {
-    if (attribute == NULL || mnl_attr_get_payload_len(attribute) < bytes) {
+    if (attribute == nullptr || mnl_attr_get_payload_len(attribute) < bytes) {
         return false;
     }
     memcpy(value, mnl_attr_get_payload(attribute), bytes);
@@ -67,7 +67,7 @@ static bool value_copy(const struct nlattr *attribute, void *value, uint32_t byt
 
 static void kind_copy(const struct nlattr *attribute, char kind[NETLINK_KIND_BYTES])
 {
-    if (attribute != NULL) {
+    if (attribute != nullptr) {
         (void)snprintf(kind, NETLINK_KIND_BYTES, "%.*s", (int)mnl_attr_get_payload_len(attribute),
                        mnl_attr_get_str(attribute));
     }
@@ -85,7 +85,7 @@ static const char *xdp_mode_name(uint8_t attached)
     case XDP_ATTACHED_MULTI:
         return "several";
     default:
-        return NULL;
+        return nullptr;
     }
 }
 
@@ -96,10 +96,10 @@ int netlink_link_parse(const struct nlmsghdr *reply, void *context)
     const struct nlattr *info[ATTRIBUTE_TYPES] = {0};
     const struct nlattr *xdp[ATTRIBUTE_TYPES] = {0};
     (void)mnl_attr_parse(reply, sizeof(struct ifinfomsg), attribute_enter, link);
-    if (link[IFLA_LINKINFO] != NULL) {
+    if (link[IFLA_LINKINFO] != nullptr) {
         (void)mnl_attr_parse_nested(link[IFLA_LINKINFO], attribute_enter, info);
     }
-    if (link[IFLA_XDP] != NULL) {
+    if (link[IFLA_XDP] != nullptr) {
         (void)mnl_attr_parse_nested(link[IFLA_XDP], attribute_enter, xdp);
     }
     (void)value_copy(link[IFLA_NUM_RX_QUEUES], &found->rx_queues, sizeof(found->rx_queues));

@@ -27,7 +27,7 @@ struct netlink_link {
     char master_kind[NETLINK_KIND_BYTES];
     uint32_t rx_queues; /* That the interface can have; 0: unknown. */
     uint32_t tx_queues;
-    const char *xdp_mode; /* "native", "generic", "offloaded", "several"; NULL: unknown. */
+    const char *xdp_mode; /* "native", "generic", "offloaded", "several"; nullptr: unknown. */
     struct netlink_statistics statistics;
 };
 

@@ -12,7 +12,7 @@
 int packet_ring_open(struct packet_ring *ring, int fd, uint32_t slot_bytes)
 {
     ASSERT(PACKET_RING_BYTES % slot_bytes == 0);
-    void *map = mmap(NULL, MAP_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    void *map = mmap(nullptr, MAP_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (map == MAP_FAILED) {
         return -errno;
     }
@@ -22,9 +22,9 @@ int packet_ring_open(struct packet_ring *ring, int fd, uint32_t slot_bytes)
 
 void packet_ring_close(struct packet_ring *ring)
 {
-    if (ring->map != NULL) {
+    if (ring->map != nullptr) {
         (void)munmap(ring->map, MAP_BYTES);
-        ring->map = NULL;
+        ring->map = nullptr;
     }
 }
 
@@ -58,7 +58,8 @@ uint32_t packet_ring_flush(struct packet_ring *ring)
 {
     uint32_t slot_count = PACKET_RING_BYTES / ring->slot_bytes;
     uint32_t dropped = 0;
-    while (dropped <= slot_count && send(ring->fd, NULL, 0, MSG_DONTWAIT) < 0 && errno == ENOBUFS) {
+    while (dropped <= slot_count && send(ring->fd, nullptr, 0, MSG_DONTWAIT) < 0 &&
+           errno == ENOBUFS) {
         dropped += drop_head(ring, slot_count);
     }
     return dropped;

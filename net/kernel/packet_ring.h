@@ -16,7 +16,7 @@
 #define PACKET_RING_BYTES (4u << 20) /* For each direction; others' traffic comes in bursts. */
 
 struct packet_ring {
-    uint8_t *map; /* The receive ring, then the transmit ring. NULL: not open. */
+    uint8_t *map; /* The receive ring, then the transmit ring. nullptr: not open. */
     int fd;
     uint32_t slot_bytes;
     uint32_t slot; /* Of the last packet that was dropped. */

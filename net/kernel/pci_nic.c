@@ -17,10 +17,10 @@
 
 static bool is_one_of(const char *name, const char *const *names)
 {
-    while (*names != NULL && strcmp(name, *names) != 0) {
+    while (*names != nullptr && strcmp(name, *names) != 0) {
         names++;
     }
-    return *names != NULL;
+    return *names != nullptr;
 }
 
 /* An interface may also carry traffic for a bond, a bridge or a VLAN above it. */
@@ -45,7 +45,7 @@ static bool is_selected(const char *root, const struct nic_spec *spec, const cha
     size_t at = strlen(argument);
     return file_read_line(argument + at, sizeof argument - at, PCI_PATH "/net/%.15s/address", root,
                           spec->device, name) &&
-           strcasestr(spec->arguments, argument) != NULL;
+           strcasestr(spec->arguments, argument) != nullptr;
 }
 
 static bool selects_an_interface(const char *root, const struct nic_spec *spec)
@@ -100,8 +100,8 @@ shared_check(const char *root, const struct nic_spec *spec, bool is_mana, struct
 
 int pci_nic_check(const char *root, const struct nic_spec *spec, struct fault *fault)
 {
-    static const char *const user_drivers[] = {"vfio-pci", "uio_pci_generic", "igb_uio", NULL};
-    static const char *const shared_drivers[] = {"mlx5_core", "mlx4_core", "mana", NULL};
+    static const char *const user_drivers[] = {"vfio-pci", "uio_pci_generic", "igb_uio", nullptr};
+    static const char *const shared_drivers[] = {"mlx5_core", "mlx4_core", "mana", nullptr};
     const char *bdf = spec->device;
     char path[PATH_MAX];
     char driver[PATH_MAX];
@@ -116,7 +116,7 @@ int pci_nic_check(const char *root, const struct nic_spec *spec, struct fault *f
     }
     file_read_link(driver, sizeof driver, "%s/driver", path);
     const char *name = strrchr(driver, '/');
-    name = name == NULL ? "no driver" : name + 1;
+    name = name == nullptr ? "no driver" : name + 1;
     if (is_one_of(name, user_drivers)) {
         return 0;
     }
@@ -150,7 +150,8 @@ int pci_nic_check(const char *root, const struct nic_spec *spec, struct fault *f
 /* Whether DPDK's iavf drives this NIC: see pci_id_iavf_map in its source. */
 static bool is_iavf(const char *root, const char *bdf)
 {
-    static const char *const devices[] = {"0x154c", "0x1571", "0x1889", "0x374d", "0x37cd", NULL};
+    static const char *const devices[] = {"0x154c", "0x1571", "0x1889",
+                                          "0x374d", "0x37cd", nullptr};
     char vendor[16];
     char device[16];
     return file_read_line(vendor, sizeof vendor, PCI_PATH "/vendor", root, bdf) &&

@@ -76,14 +76,14 @@ int shared_nic_open(struct shared_nic *shared,
     *shared = SHARED_NIC_CLOSED;
     shared->arp_fd = fd < 0 ? -1 : fd;
     shared->vlan = vlan;
-    if (fd < 0 && (address != NULL || fd != -EAFNOSUPPORT)) {
+    if (fd < 0 && (address != nullptr || fd != -EAFNOSUPPORT)) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot open the packet socket with which af_xdp reads the kernel's ARP packets: "
                   "%s. A service needs AF_PACKET in RestrictAddressFamilies=",
                   strerror(-fd));
         return fd;
     }
-    if (address == NULL) {
+    if (address == nullptr) {
         return 0;
     }
     shared->routes.from = address->ip;

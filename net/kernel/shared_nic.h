@@ -27,7 +27,7 @@ struct shared_nic {
 };
 #define SHARED_NIC_CLOSED ((struct shared_nic){-1, -1, {-1, -1}, {-1}})
 
-/* `address` is the shared one, or NULL. Without one, a sandbox may forbid the copies, as the
+/* `address` is the shared one, or nullptr. Without one, a sandbox may forbid the copies, as the
  * packaged service does. Returns 0, or -errno with `fault` set. Close it in either case.
  */
 MUST_USE int shared_nic_open(struct shared_nic *shared,

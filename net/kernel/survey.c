@@ -67,7 +67,7 @@ static uint32_t prefix_length(const uint8_t *mask, uint32_t bytes)
 static bool address_format(const struct ifaddrs *entry, char text[SURVEY_ADDRESS_BYTES])
 {
     char plain[INET6_ADDRSTRLEN];
-    if (entry->ifa_addr == NULL || entry->ifa_netmask == NULL) {
+    if (entry->ifa_addr == nullptr || entry->ifa_netmask == nullptr) {
         return false;
     }
     bool is_4 = entry->ifa_addr->sa_family == AF_INET;
@@ -78,7 +78,7 @@ static bool address_format(const struct ifaddrs *entry, char text[SURVEY_ADDRESS
         is_4 ? offsetof(struct sockaddr_in, sin_addr) : offsetof(struct sockaddr_in6, sin6_addr);
     const uint8_t *address = (const uint8_t *)entry->ifa_addr + at;
     const uint8_t *mask = (const uint8_t *)entry->ifa_netmask + at;
-    if (inet_ntop(is_4 ? AF_INET : AF_INET6, address, plain, sizeof(plain)) == NULL) {
+    if (inet_ntop(is_4 ? AF_INET : AF_INET6, address, plain, sizeof(plain)) == nullptr) {
         return false;
     }
     (void)snprintf(text, SURVEY_ADDRESS_BYTES, "%s/%u", plain, prefix_length(mask, is_4 ? 4 : 16));
@@ -87,11 +87,11 @@ static bool address_format(const struct ifaddrs *entry, char text[SURVEY_ADDRESS
 
 static void addresses_read(struct survey_interface *found)
 {
-    struct ifaddrs *list = NULL;
+    struct ifaddrs *list = nullptr;
     if (getifaddrs(&list) != 0) {
         return;
     }
-    for (const struct ifaddrs *entry = list; entry != NULL; entry = entry->ifa_next) {
+    for (const struct ifaddrs *entry = list; entry != nullptr; entry = entry->ifa_next) {
         if (strcmp(entry->ifa_name, found->interface.name) == 0 &&
             found->address_count < SURVEY_ADDRESSES_MAX &&
             address_format(entry, found->addresses[found->address_count])) {
@@ -127,10 +127,10 @@ uint32_t survey_names(char names[SURVEY_INTERFACES_MAX][INTERFACE_NAME_BYTES])
     uint32_t count = 0;
     struct if_nameindex *list = if_nameindex();
     for (const struct if_nameindex *entry = list;
-         entry != NULL && entry->if_index != 0 && count < SURVEY_INTERFACES_MAX; entry++) {
+         entry != nullptr && entry->if_index != 0 && count < SURVEY_INTERFACES_MAX; entry++) {
         (void)snprintf(names[count++], INTERFACE_NAME_BYTES, "%.15s", entry->if_name);
     }
-    if (list != NULL) {
+    if (list != nullptr) {
         if_freenameindex(list);
     }
     return count;
@@ -153,7 +153,7 @@ void survey_port(struct interface_needs needs,
         }
     }
     port->exists = true;
-    if (spec->kind == NIC_AF_XDP && found != NULL) {
+    if (spec->kind == NIC_AF_XDP && found != nullptr) {
         int result = xdp_check(&found->xdp, spec->device, &port->faults[SURVEY_XDP]);
         port->fault_count += result != 0;
     }

@@ -52,7 +52,7 @@ MUST_USE int survey_interface(const char *name, struct survey_interface *found);
 uint32_t survey_names(char names[SURVEY_INTERFACES_MAX][INTERFACE_NAME_BYTES]);
 
 /* Check a port of af_packet or af_xdp, as a start would. `found` describes the spec's device; it is
- * NULL if that does not exist. This function sets `pinned_bytes` itself. */
+ * nullptr if that does not exist. This function sets `pinned_bytes` itself. */
 void survey_port(struct interface_needs needs,
                  const struct survey_interface *found,
                  struct survey_port *port);

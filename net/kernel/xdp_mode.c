@@ -65,12 +65,12 @@ xdp_mode_expect(const struct interface *interface, const uint64_t *features, boo
     if (is_of_cloud && 2 * interface->tx_queues > interface->tx_queues_max) {
         return blame_queues(interface);
     }
-    if (features != NULL && (*features & XDP_FEATURES_NATIVE) != XDP_FEATURES_NATIVE) {
+    if (features != nullptr && (*features & XDP_FEATURES_NATIVE) != XDP_FEATURES_NATIVE) {
         return (struct xdp_mode){true, .cause = "the driver has no native XDP"};
     }
     bool needs_one_buffer =
         !xdp_mode_allows_fragments(interface) ||
-        (features != NULL ? (*features & XDP_FEATURE_FRAGMENTS) == 0 : is_of_cloud);
+        (features != nullptr ? (*features & XDP_FEATURE_FRAGMENTS) == 0 : is_of_cloud);
     if (needs_one_buffer && !has_driver(interface, "tun") && /* A tap does not check its MTU. */
         interface->mtu > (is_gve ? GVE_MTU_MAX : PAGE_MTU_MAX)) {
         return blame_mtu(interface, "is");

@@ -27,7 +27,7 @@ struct xdp_mode {
 /* Whether the program may accept packets in fragments. Otherwise the driver refuses a jumbo MTU. */
 bool xdp_mode_allows_fragments(const struct interface *interface);
 
-/* The mode to expect. `features` is NULL if the kernel does not report them. */
+/* The mode to expect. `features` is nullptr if the kernel does not report them. */
 struct xdp_mode
 xdp_mode_expect(const struct interface *interface, const uint64_t *features, bool wants_generic);
 

@@ -226,7 +226,7 @@ static int code_load(const struct xdp_match *match, int map_fd, bool accepts_fra
     struct code code = {0};
     assemble(&code, match, map_fd, accepts_fragments);
     struct btf *types = btf__new_empty();
-    int result = types != NULL ? types_load(types) : -ENOMEM;
+    int result = types != nullptr ? types_load(types) : -ENOMEM;
     if (result >= 0) {
         const struct bpf_func_info function = {.type_id = (uint32_t)result};
         struct bpf_prog_load_opts options;
@@ -248,7 +248,7 @@ static int code_load(const struct xdp_match *match, int map_fd, bool accepts_fra
 int xdp_program_load(const struct xdp_match *match, uint32_t queue_end, bool accepts_fragments)
 {
     int map_fd = bpf_map_create(BPF_MAP_TYPE_XSKMAP, LIBXDP_MAP, sizeof(uint32_t), sizeof(int),
-                                queue_end, NULL);
+                                queue_end, nullptr);
     if (map_fd < 0) {
         return map_fd;
     }
@@ -262,8 +262,8 @@ int xdp_program_load(const struct xdp_match *match, uint32_t queue_end, bool acc
 
 bool xdp_program_has_types(uint32_t btf_id)
 {
-    struct btf *types = btf_id != 0 ? btf__load_from_kernel_by_id(btf_id) : NULL;
-    bool found = types != NULL && btf__find_by_name_kind(types, OWN_FUNCTION, BTF_KIND_FUNC) > 0;
+    struct btf *types = btf_id != 0 ? btf__load_from_kernel_by_id(btf_id) : nullptr;
+    bool found = types != nullptr && btf__find_by_name_kind(types, OWN_FUNCTION, BTF_KIND_FUNC) > 0;
     btf__free(types);
     return found;
 }

@@ -21,7 +21,7 @@ static struct joining_destination *find(struct joining *joining, struct nic_addr
             return &joining->destinations[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A paused destination ages more slowly, so that many readers do not displace a follower. */
@@ -76,7 +76,7 @@ bool joining_allows(struct joining *joining, struct nic_address to, uint32_t fra
     ASSERT(frame_count >= 2);
     ASSERT(frame_count <= TX_BURST_MAX);
     struct joining_destination *destination = find(joining, to);
-    if (destination == NULL) {
+    if (destination == nullptr) {
         destination = add(joining, to);
     }
     destination->used_at = ++joining->now;
@@ -92,7 +92,7 @@ bool joining_allows(struct joining *joining, struct nic_address to, uint32_t fra
 bool joining_repeat(struct joining *joining, struct nic_address to)
 {
     struct joining_destination *destination = find(joining, to);
-    if (destination == NULL || destination->joined == 0) {
+    if (destination == nullptr || destination->joined == 0) {
         return false; /* No run was lost, or a pause has answered its loss already. */
     }
     destination->repeats++;
@@ -106,7 +106,7 @@ bool joining_repeat(struct joining *joining, struct nic_address to)
 void joining_refused(struct joining *joining, struct nic_address to)
 {
     struct joining_destination *destination = find(joining, to);
-    if (destination != NULL && destination->paused_frames == 0) {
+    if (destination != nullptr && destination->paused_frames == 0) {
         begin_pause(destination);
     }
 }

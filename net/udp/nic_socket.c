@@ -201,7 +201,7 @@ static struct nic_socket_config config_with_defaults(const struct nic_socket_con
     if (config.tx_buffer_bytes == 0) {
         config.tx_buffer_bytes = NIC_SOCKET_BYTES;
     }
-    ASSERT(config.peers != NULL || config.peer_count == 0);
+    ASSERT(config.peers != nullptr || config.peer_count == 0);
     for (uint32_t i = 0; i < config.peer_count && !ip_is_set(config.bind.ip); i++) {
         config.bind.ip = ip_any_like(config.peers[i].ip);
     }
@@ -269,7 +269,7 @@ int nic_socket_open(struct nic **out,
         result = frame_limit(&config, mtu, &frame_bytes_max, fault);
     }
     int clients_fd = -1;
-    if (result == 0 && config.clients != NULL && is_replaceable) {
+    if (result == 0 && config.clients != nullptr && is_replaceable) {
         result = clients_open(fd, &config, &clients_fd, fault);
     }
     if (result != 0) {
@@ -291,7 +291,7 @@ int nic_socket_open(struct nic **out,
     udp->family = kernel_family(config.bind.ip);
     udp->sender = (struct socket_sender){.fd = fd, .is_replaceable = is_replaceable};
     udp->open = true;
-    if (config.clients != NULL) {
+    if (config.clients != nullptr) {
         udp->clients.mark = *config.clients;
     }
     if (ip_is_set(config.source)) {

@@ -49,7 +49,7 @@ struct nic_socket_config {
     uint32_t frame_bytes_max;
     uint32_t frame_bytes_min;
     struct nic_accept accept; /* The kernel drops other datagrams. */
-    /* With `accept`: these must not delay other senders. NULL: all senders are alike. */
+    /* With `accept`: these must not delay other senders. nullptr: all senders are alike. */
     const struct filter_clients *clients;
     uint32_t rx_buffer_bytes; /* Requested from the kernel. 0: NIC_SOCKET_BYTES. */
     uint32_t tx_buffer_bytes;

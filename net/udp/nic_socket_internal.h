@@ -80,7 +80,7 @@ struct nic_socket {
     int fd;
     int family;
     bool open;
-    struct socket_sources *sources; /* NULL without `source`. */
+    struct socket_sources *sources; /* nullptr without `source`. */
     struct socket_sender sender;
     struct socket_clients clients;
     struct socket_rx rx;

@@ -96,7 +96,7 @@ static bool slot_inspect(struct nic_socket *udp, uint32_t number)
     struct socket_slot *slot = &udp->rx.slots[number];
     slot->frame_bytes = udp->rx.messages[number].msg_len;
     udp->rx.from = kernel_address_get(&slot->name);
-    for (struct cmsghdr *control = CMSG_FIRSTHDR(message); control != NULL;
+    for (struct cmsghdr *control = CMSG_FIRSTHDR(message); control != nullptr;
          control = CMSG_NXTHDR(message, control)) {
         uint32_t value;
         if (control->cmsg_level == SOL_SOCKET && control->cmsg_type == SO_RXQ_OVFL) {
@@ -126,7 +126,7 @@ void nic_socket_rx_fill(struct nic_socket *udp, int fd, uint32_t wanted)
     struct socket_rx *rx = &udp->rx;
     uint32_t count = wanted - rx->filled_count;
     for (uint32_t try = 0; try < RECEIVE_TRIES && count > 0; try++) {
-        int received = recvmmsg(fd, rx->messages + rx->filled_count, count, MSG_DONTWAIT, NULL);
+        int received = recvmmsg(fd, rx->messages + rx->filled_count, count, MSG_DONTWAIT, nullptr);
         ASSERT(received <= (int)count);
         if (LIKELY(received >= 0)) {
             rx->filled_count += (uint32_t)received;
@@ -217,7 +217,7 @@ uint32_t nic_socket_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t
     }
     nic->has_more_frames = rx->next_slot < rx->filled_count;
     rx->held_count = count;
-    if (UNLIKELY(nic->capture != NULL) && count > 0) {
+    if (UNLIKELY(nic->capture != nullptr) && count > 0) {
         nic->capture->received(nic->capture, nic, frames, count);
     }
     return count;
@@ -228,7 +228,7 @@ void nic_socket_rx_release(struct nic *nic, const struct nic_frame *frames, uint
     struct socket_rx *rx = &to_nic_socket(nic)->rx;
     ASSERT(count <= rx->held_count);
     for (uint32_t i = 0; i < count; i++) {
-        ASSERT(frames[i].owner != NULL);
+        ASSERT(frames[i].owner != nullptr);
     }
     rx->held_count -= count;
 }

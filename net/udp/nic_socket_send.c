@@ -83,7 +83,7 @@ static void parts_write(struct nic_socket *udp, const struct nic_send *sends, ui
         const struct nic_send *send = &sends[i];
         ASSERT(send->head_bytes > 0);
         ASSERT(frame_bytes(send) <= udp->nic.frame_bytes_max);
-        ASSERT(send->body != NULL || send->body_bytes == 0);
+        ASSERT(send->body != nullptr || send->body_bytes == 0);
         /* The kernel only reads these; struct iovec has no const. */
         udp->tx.parts[2 * i] = (struct iovec){(void *)(uintptr_t)send->head, send->head_bytes};
         udp->tx.parts[2 * i + 1] = (struct iovec){(void *)(uintptr_t)send->body, send->body_bytes};
@@ -185,7 +185,7 @@ static uint32_t messages_write(struct nic_socket *udp, const struct nic_send *se
 static void note_sent(struct nic *nic, struct burst *burst, uint32_t length)
 {
     const struct nic_send *sends = burst->sends + burst->done;
-    if (UNLIKELY(nic->capture != NULL)) {
+    if (UNLIKELY(nic->capture != nullptr)) {
         nic->capture->sent(nic->capture, nic, sends, length);
     }
     if (UNLIKELY(nic->send_error.number != 0) && nic_address_equal(nic->send_error.to, sends->to)) {
@@ -248,7 +248,7 @@ static int send_with_sources(struct nic_socket *udp, struct mmsghdr *messages, u
  * this function takes to copy a short frame. So such a frame, if it is alone, uses sendto(). */
 static int kernel_send(struct nic_socket *udp, struct mmsghdr *messages, uint32_t count)
 {
-    if (udp->sources != NULL) {
+    if (udp->sources != nullptr) {
         return send_with_sources(udp, messages, count);
     }
     int fd = udp->sender.fd;

@@ -93,7 +93,7 @@ static void *thread_main(void *argument)
         ssize_t bytes = read(posix->wake, &batches, sizeof(batches));
         ASSERT(bytes == (ssize_t)sizeof(batches));
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- The interface ---- */
@@ -156,10 +156,10 @@ static void posix_close(struct disk *disk)
     bool pushed = ring_push(&posix->requests, &last);
     ASSERT(pushed);
     event_add(posix->wake, 1);
-    int result = pthread_join(posix->thread, NULL);
+    int result = pthread_join(posix->thread, nullptr);
     ASSERT(result == 0);
     files_close(posix);
-    disk->ops = NULL; /* Its memory belongs to the struct mem. */
+    disk->ops = nullptr; /* Its memory belongs to the struct mem. */
 }
 
 static const struct disk_ops posix_ops = {
@@ -188,7 +188,7 @@ static int thread_start(struct disk_posix *posix, void *stack)
     if (error == 0) {
         error = pthread_create(&posix->thread, &attributes, thread_main, posix);
     }
-    result = pthread_sigmask(SIG_SETMASK, &before, NULL);
+    result = pthread_sigmask(SIG_SETMASK, &before, nullptr);
     ASSERT(result == 0);
     (void)pthread_attr_destroy(&attributes);
     if (error == 0) {
@@ -250,7 +250,7 @@ int disk_posix_open(struct disk **disk,
                     const struct disk_posix_config *config,
                     struct fault *fault)
 {
-    *disk = NULL;
+    *disk = nullptr;
     struct disk_file file;
     int result = disk_file_open(config->path, config->access, &file, fault);
     return result != 0 ? result : open_on(disk, mem, file, true, fault);

@@ -104,7 +104,7 @@ static void arm(struct disk_slow *slow)
     }
     struct itimerspec timer = {.it_value = {.tv_sec = (time_t)(at_ns / NS_PER_SEC),
                                             .tv_nsec = (long)(at_ns % NS_PER_SEC)}};
-    int result = timerfd_settime(slow->timer, TFD_TIMER_ABSTIME, &timer, NULL);
+    int result = timerfd_settime(slow->timer, TFD_TIMER_ABSTIME, &timer, nullptr);
     ASSERT(result == 0);
     slow->armed_ns = at_ns;
 }
@@ -150,7 +150,7 @@ static void slow_close(struct disk *disk)
     disk_close(slow->below);
     (void)close(slow->timer);
     (void)close(slow->wait);
-    disk->ops = NULL; /* Its memory belongs to the struct mem. */
+    disk->ops = nullptr; /* Its memory belongs to the struct mem. */
 }
 
 static const struct disk_ops slow_ops = {
@@ -203,14 +203,14 @@ int disk_slow_open(struct disk **disk,
         .disk = *config->below,
         .below = config->below,
         .settings = config->settings,
-        .now_ns = config->now_ns != NULL ? config->now_ns : clock_now_ns,
+        .now_ns = config->now_ns != nullptr ? config->now_ns : clock_now_ns,
         .generation = setting(&config->settings->generation),
     };
     slow->disk.ops = &slow_ops;
     slow->disk.delay_ns = &config->settings->delay_ns;
     prng_init(&slow->prng, setting(&config->settings->seed));
     int result = open_descriptors(slow, fault);
-    *disk = result == 0 ? &slow->disk : NULL;
+    *disk = result == 0 ? &slow->disk : nullptr;
     return result;
 }
 

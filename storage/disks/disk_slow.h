@@ -33,7 +33,7 @@ struct disk_slow_settings {
 struct disk_slow_config {
     struct disk *below;                        /* Closed with this disk. */
     const struct disk_slow_settings *settings; /* Borrowed until then. */
-    uint64_t (*now_ns)(void);                  /* NULL: the monotonic clock. */
+    uint64_t (*now_ns)(void);                  /* nullptr: the monotonic clock. */
 };
 
 uint64_t disk_slow_memory_bytes(void);

@@ -36,7 +36,7 @@ static int map(int fd, struct disk_slow_settings **settings)
     if (!is_new && status.st_size != PAGE_BYTES) {
         return -EINVAL;
     }
-    void *page = mmap(NULL, PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    void *page = mmap(nullptr, PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (page == MAP_FAILED) {
         return -errno;
     }

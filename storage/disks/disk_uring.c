@@ -59,8 +59,8 @@ static struct disk_uring *of_disk(struct disk *disk)
  * library of liburing 2.3 does not export io_uring_enable_rings(). */
 static void ring_enable(struct disk_uring *uring)
 {
-    long result =
-        syscall(SYS_io_uring_register, uring->ring.ring_fd, IORING_REGISTER_ENABLE_RINGS, NULL, 0);
+    long result = syscall(SYS_io_uring_register, uring->ring.ring_fd, IORING_REGISTER_ENABLE_RINGS,
+                          nullptr, 0);
     ASSERT(result == 0);
     uring->enabled = true;
 }
@@ -94,7 +94,7 @@ static void slot_queue(struct disk_uring *uring, uint8_t number)
     const struct slot *slot = &uring->slots[number];
     const struct disk_io *io = &slot->io;
     struct io_uring_sqe *sqe = io_uring_get_sqe(&uring->ring);
-    ASSERT(sqe != NULL);
+    ASSERT(sqe != nullptr);
     bool fixed = region_covers(uring, io);
     if (io->op == DISK_WRITE && fixed) {
         io_uring_prep_write_fixed(sqe, 0, io->buffer, io->bytes, io->offset, 0);
@@ -230,7 +230,7 @@ static void uring_close(struct disk *disk)
     io_uring_queue_exit(&uring->ring);
     (void)close(uring->event);
     disk_file_close(&uring->file);
-    uring->disk.ops = NULL; /* Its memory belongs to the struct mem. */
+    uring->disk.ops = nullptr; /* Its memory belongs to the struct mem. */
 }
 
 static const struct disk_ops uring_ops = {
@@ -244,7 +244,7 @@ static const struct disk_ops uring_ops = {
 static char sysctl_io_uring_disabled(void)
 {
     FILE *file = fopen("/proc/sys/kernel/io_uring_disabled", "re");
-    if (file == NULL) {
+    if (file == nullptr) {
         return '?';
     }
     int value = fgetc(file);
@@ -349,7 +349,7 @@ static int ring_open(struct disk_uring *uring, struct fault *fault)
  * that. */
 static void region_register(struct disk_uring *uring, const struct disk_uring_config *config)
 {
-    if (config->region == NULL || config->region_bytes == 0) {
+    if (config->region == nullptr || config->region_bytes == 0) {
         return;
     }
     uint64_t bytes = min_u64(config->region_bytes, REGION_BYTES_MAX);
@@ -372,7 +372,7 @@ int disk_uring_open(struct disk **disk,
                     const struct disk_uring_config *config,
                     struct fault *fault)
 {
-    *disk = NULL;
+    *disk = nullptr;
     struct disk_file file;
     int result = disk_file_open(config->path, config->access, &file, fault);
     if (result != 0) {

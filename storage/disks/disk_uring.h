@@ -19,7 +19,7 @@ struct disk_uring_config {
     const char *path;
     enum disk_access access;
     /* The memory of the requests' buffers, registered with the kernel if RLIMIT_MEMLOCK allows it;
-     * then disk->registered is true. Other buffers work too, but slower. NULL: none. */
+     * then disk->registered is true. Other buffers work too, but slower. nullptr: none. */
     void *region;
     uint64_t region_bytes;
 };

@@ -207,7 +207,7 @@ int disk_file_open(const char *path,
                    struct disk_file *file,
                    struct fault *fault)
 {
-    ASSERT(path != NULL);
+    ASSERT(path != nullptr);
     int flags = O_DIRECT | O_CLOEXEC;
     flags |= access == DISK_ACCESS_WRITE ? O_RDWR | O_DSYNC : O_RDONLY;
     if (access == DISK_ACCESS_WRITE && path_is_block_device(path)) {
@@ -265,13 +265,13 @@ static int folder_open(const char *path)
 {
     char folder[PATH_MAX];
     const char *slash = strrchr(path, '/');
-    uint64_t bytes = slash == NULL ? 0 : (uint64_t)(slash - path);
+    uint64_t bytes = slash == nullptr ? 0 : (uint64_t)(slash - path);
     if (bytes >= sizeof(folder)) {
         return -ENAMETOOLONG;
     }
     memcpy(folder, path, bytes);
     folder[bytes] = '\0';
-    const char *name = slash == NULL ? "." : bytes == 0 ? "/" : folder;
+    const char *name = slash == nullptr ? "." : bytes == 0 ? "/" : folder;
     int fd = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return fd < 0 ? -errno : fd;
 }
@@ -319,7 +319,7 @@ int disk_file_folder_check(const char *folder, uint64_t bytes, struct fault *fau
 static int zeros_write(int fd, uint64_t bytes)
 {
     uint64_t chunk_bytes = min_u64(bytes, WRITE_BYTES_MAX);
-    void *zeros = NULL;
+    void *zeros = nullptr;
     if (posix_memalign(&zeros, PAGE_BYTES, chunk_bytes) != 0) {
         return -ENOMEM;
     }
@@ -522,7 +522,7 @@ int disk_file_probe(const char *path, struct fault *fault)
         (void)close(fd);
         return result;
     }
-    void *page = NULL;
+    void *page = nullptr;
     result = posix_memalign(&page, PAGE_BYTES, PAGE_BYTES) == 0 ? 0 : -ENOMEM;
     if (result == 0) {
         memset(page, 0, PAGE_BYTES);

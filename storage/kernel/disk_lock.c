@@ -43,14 +43,14 @@ static long line_pid(char *line, const char *inode, bool exclusive)
     char *rest = line;
     for (uint32_t i = 0; i < LOCK_COLUMNS; i++) {
         columns[i] = strtok_r(rest, " ", &rest);
-        if (columns[i] == NULL) {
+        if (columns[i] == nullptr) {
             return 0;
         }
     }
     bool matches = strcmp(columns[LOCK_KIND], "FLOCK") == 0 && /* A waiting lock has "->" here. */
                    strcmp(columns[LOCK_INODE], inode) == 0;
     matches = matches && (!exclusive || strcmp(columns[LOCK_ACCESS], "WRITE") == 0);
-    return matches ? strtol(columns[LOCK_PID], NULL, 10) : 0;
+    return matches ? strtol(columns[LOCK_PID], nullptr, 10) : 0;
 }
 
 /* Seconds since the process started; UINT64_MAX: unknown. */

@@ -28,7 +28,7 @@ static int name_sync(const char *path, struct fault *fault)
 
 int disk_replace_init(struct disk_replacement *replacement, const char *path, struct fault *fault)
 {
-    if (realpath(path, replacement->path) == NULL || stat(path, &replacement->old) != 0) {
+    if (realpath(path, replacement->path) == nullptr || stat(path, &replacement->old) != 0) {
         return fail("find the file behind", path, fault);
     }
     (void)snprintf(replacement->new_path, sizeof replacement->new_path, "%s" DISK_FILE_RESIZING,

@@ -79,7 +79,7 @@ static void disk_find(struct disk_device *found, dev_t device)
     char real[PATH_MAX];
     char slave[DISK_SURVEY_NAME_BYTES];
     (void)snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
-    for (uint32_t i = 0; i < LAYERS_MAX && realpath(path, real) != NULL; i++) {
+    for (uint32_t i = 0; i < LAYERS_MAX && realpath(path, real) != nullptr; i++) {
         (void)snprintf(path, sizeof(path), "%s/partition", real);
         if (access(path, F_OK) == 0) {
             *strrchr(real, '/') = '\0';
@@ -109,7 +109,7 @@ static void scheduler_read(struct disk_device *found)
     char text[DISK_SURVEY_NAME_BYTES];
     queue_read(found->name, "scheduler", text);
     const char *open = strchr(text, '[');
-    const char *word = open == NULL ? text : open + 1;
+    const char *word = open == nullptr ? text : open + 1;
     (void)snprintf(found->scheduler, sizeof(found->scheduler), "%.*s", (int)strcspn(word, "] "),
                    word);
 }
@@ -124,7 +124,7 @@ static int interrupt_cpu_find(const char *name)
     if (strncmp(name, "nvme", 4) == 0) {
         (void)snprintf(queue, sizeof(queue), "%.*sq", (int)(4 + strspn(name + 4, "0123456789")),
                        name);
-    } else if (realpath(path, real) != NULL) {
+    } else if (realpath(path, real) != nullptr) {
         (void)snprintf(queue, sizeof(queue), "%.63s-req", strrchr(real, '/') + 1);
     } else {
         return -1;
@@ -323,7 +323,7 @@ static void place_find(const char *data, char place[PATH_MAX])
     (void)snprintf(place, PATH_MAX, "%s", data);
     for (uint32_t i = 0; i < PATH_MAX && stat(place, &status) != 0; i++) {
         char *slash = strrchr(place, '/');
-        if (slash == NULL) {
+        if (slash == nullptr) {
             (void)snprintf(place, PATH_MAX, ".");
             return;
         }

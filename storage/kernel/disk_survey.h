@@ -52,7 +52,7 @@ struct disk_survey {
     bool direct_unknown;     /* Not tried: this process may not write there. */
     struct fault space;      /* Why the space is too small for a new log; code 0: it is enough. */
     uint64_t free_bytes;     /* All bytes of a device; 0: unknown. */
-    const char *content;     /* What a device holds; NULL: unknown. */
+    const char *content;     /* What a device holds; nullptr: unknown. */
     bool content_foreign;    /* It holds something other than a log. */
     bool log_found;
     bool log_locked; /* A process has it open. */

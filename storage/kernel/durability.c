@@ -144,7 +144,7 @@ static bool layer_add(struct layer *layer, const char *path, const struct layer 
 {
     char partition[SYS_BYTES];
     char fua[DURABILITY_NAME_BYTES];
-    if (realpath(path, layer->path) == NULL) {
+    if (realpath(path, layer->path) == nullptr) {
         return false;
     }
     (void)snprintf(partition, sizeof partition, "%s/partition", layer->path);
@@ -242,7 +242,7 @@ static void disks_examine(struct durability *found, const char *root, const char
 static bool ext4_has_nobarrier(const char *root, const char *device)
 {
     char real[PATH_MAX];
-    if (realpath(device, real) == NULL) {
+    if (realpath(device, real) == nullptr) {
         return false;
     }
     struct file_lines lines;
@@ -265,7 +265,7 @@ void durability_find(struct durability *found,
     *found = (struct durability){0};
     (void)snprintf(device, sizeof device, "%s/sys/dev/block/%u:%u", root, major, minor);
     disks_examine(found, root, device);
-    if (mount == NULL || found->means < DURABILITY_FUA || found->means == DURABILITY_NOTHING) {
+    if (mount == nullptr || found->means < DURABILITY_FUA || found->means == DURABILITY_NOTHING) {
         return;
     }
     const char *option = mount->no_flush;
@@ -282,7 +282,7 @@ void durability_find(struct durability *found,
 
 const char *durability_name(enum durability_means means)
 {
-    static const char *const names[] = {NULL, "write", "fua", "flush", "nothing"};
+    static const char *const names[] = {nullptr, "write", "fua", "flush", "nothing"};
     ASSERT((uint32_t)means < sizeof names / sizeof names[0]);
     return names[means];
 }

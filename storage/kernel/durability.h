@@ -40,7 +40,7 @@ struct durability {
     bool has_unflushed_virtio;
 };
 
-/* Examine the device `major`:`minor` and the filesystem mounted from it, or NULL. `root` is put
+/* Examine the device `major`:`minor` and the filesystem mounted from it, or nullptr. `root` is put
  * before every path: "" for this machine, a folder in tests. */
 void durability_find(struct durability *found,
                      const char *root,
@@ -48,7 +48,7 @@ void durability_find(struct durability *found,
                      uint32_t minor,
                      const struct filesystem_mount *mount);
 
-/* "write", "fua", "flush" or "nothing"; NULL: unknown. */
+/* "write", "fua", "flush" or "nothing"; nullptr: unknown. */
 const char *durability_name(enum durability_means means);
 
 /* Returns 0, or -EOPNOTSUPP with `fault` set if nothing makes a write durable. `is_protected`: the

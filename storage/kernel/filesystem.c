@@ -83,14 +83,14 @@ static void point_read(const char *line, struct filesystem_mount *mount)
 static bool mount_read(const char *line, uint64_t number, struct filesystem_mount *mount)
 {
     const char *kind = strstr(line, " - ");
-    if (kind == NULL || strtoull(line, NULL, 10) != number) {
+    if (kind == nullptr || strtoull(line, nullptr, 10) != number) {
         return false;
     }
     kind += 3;
     int kind_bytes = (int)strcspn(kind, " ");
     (void)snprintf(mount->kind, sizeof(mount->kind), "%.*s", kind_bytes, kind);
     const char *upper = strstr(kind, UPPER_OPTION);
-    if (upper != NULL && strcmp(mount->kind, "overlay") == 0) {
+    if (upper != nullptr && strcmp(mount->kind, "overlay") == 0) {
         upper += sizeof(UPPER_OPTION) - 1;
         (void)snprintf(mount->upper, sizeof(mount->upper), "%.*s", (int)strcspn(upper, ",\n"),
                        upper);
@@ -98,7 +98,7 @@ static bool mount_read(const char *line, uint64_t number, struct filesystem_moun
     const char *source = kind + kind_bytes;
     source += *source == ' ';
     const char *options = strchr(source, ' ');
-    if (options != NULL) {
+    if (options != nullptr) {
         no_flush_read(options + 1, mount);
         mount->has_lazytime = has_option(options + 1, "lazytime");
     }
@@ -173,8 +173,9 @@ static void type_find(const char *path, char kind[FILESYSTEM_KIND_BYTES])
     int fd = open(path, O_PATH | O_CLOEXEC);
     if (fd < 0) {
         const char *slash = strrchr(path, '/');
-        (void)snprintf(folder, sizeof(folder), "%.*s", slash == NULL ? 1 : (int)(slash - path + 1),
-                       slash == NULL ? "." : path);
+        (void)snprintf(folder, sizeof(folder), "%.*s",
+                       slash == nullptr ? 1 : (int)(slash - path + 1),
+                       slash == nullptr ? "." : path);
         fd = open(folder, O_PATH | O_CLOEXEC);
     }
     kind[0] = '\0';

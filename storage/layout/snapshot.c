@@ -73,7 +73,7 @@ const char *snapshot_check(const uint8_t *pages,
         return "bytes damaged";
     }
     *byte_count = header.byte_count;
-    return NULL;
+    return nullptr;
 }
 
 uint32_t snapshot_used_bytes(const uint8_t *head)
@@ -116,7 +116,7 @@ snapshot_read(const struct scan_log *log, const struct log_start *boundary, uint
             snapshot_read_copy(log->disk, copy_offset(log, boundary->position, copy), into);
         copies.errors[copy] =
             readable ? snapshot_check(into, &id, boundary, &byte_count) : "unreadable";
-        if (copies.errors[copy] == NULL && copies.pages == NULL) {
+        if (copies.errors[copy] == nullptr && copies.pages == nullptr) {
             copies.pages = into;
             copies.byte_count = byte_count;
         }
@@ -129,9 +129,9 @@ int snapshot_repair(const struct scan_log *log,
                     const struct snapshot_copies *copies,
                     struct fault *fault)
 {
-    ASSERT(copies->pages != NULL);
+    ASSERT(copies->pages != nullptr);
     for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
-        if (copies->errors[copy] == NULL) {
+        if (copies->errors[copy] == nullptr) {
             continue;
         }
         int result = disk_write(log->disk, copy_offset(log, boundary->position, copy),

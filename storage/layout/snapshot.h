@@ -37,7 +37,7 @@ uint32_t snapshot_encode(uint8_t *pages,
  * not valid. */
 uint32_t snapshot_used_bytes(const uint8_t *head);
 
-/* Check a snapshot and count its bytes. Returns NULL, or what is wrong. */
+/* Check a snapshot and count its bytes. Returns nullptr, or what is wrong. */
 const char *snapshot_check(const uint8_t *pages,
                            const struct snapshot_id *id,
                            const struct log_start *boundary,
@@ -48,8 +48,8 @@ MUST_USE bool snapshot_read_copy(struct disk *disk, uint64_t offset, uint8_t *pa
 
 /* Both copies of a snapshot as read. */
 struct snapshot_copies {
-    const char *errors[SNAPSHOT_COPIES]; /* NULL: the copy is valid. */
-    uint8_t *pages;                      /* Of the first valid copy; NULL: none. */
+    const char *errors[SNAPSHOT_COPIES]; /* nullptr: the copy is valid. */
+    uint8_t *pages;                      /* Of the first valid copy; nullptr: none. */
     uint32_t byte_count;                 /* Of the snapshot's bytes, which follow the first page. */
 };
 

@@ -26,11 +26,11 @@ static bool page_examine(const uint8_t *page, struct former_log *former)
     struct node_header node;
     memcpy(&header, page + NODE_HEADER_BYTES, sizeof header);
     memcpy(&node, page, sizeof node);
-    if (entry_header_check(&header, header.cluster) != NULL ||
+    if (entry_header_check(&header, header.cluster) != nullptr ||
         !entry_page_valid(page, 0, &header)) {
         return false;
     }
-    bool known = node_header_check(&node, node.store) == NULL && node.node <= NODE_ID_MAX;
+    bool known = node_header_check(&node, node.store) == nullptr && node.node <= NODE_ID_MAX;
     *former =
         (struct former_log){.cluster = header.cluster, .node = known ? (uint8_t)node.node : 0};
     return true;

@@ -31,7 +31,7 @@ int log_repair_begin(struct log_repair *repair,
                      const struct log_repair_config *config,
                      struct fault *fault)
 {
-    ASSERT(config->buffer != NULL);
+    ASSERT(config->buffer != nullptr);
     *repair = (struct log_repair){
         .disk = config->disk,
         .cluster = config->cluster,
@@ -170,7 +170,7 @@ static bool damage_remains(struct log_repair *repair)
 static int prefix_extend(struct log_repair *repair, struct fault *fault)
 {
     struct recovery *found = &repair->found;
-    const uint8_t *entry = NULL;
+    const uint8_t *entry = nullptr;
     if (found->mismatch_index != 0) {
         /* The restored entry lies within the prefix. */
         return log_repair_recover(repair, fault);
@@ -232,14 +232,15 @@ static int pages_write(struct log_repair *repair, uint8_t *entry, struct fault *
     return written;
 }
 
-/* Read an entry of this log into the buffer of the scan. NULL: it is not there, or not intact. */
+/* Read an entry of this log into the buffer of the scan. nullptr: it is not there, or not intact.
+ */
 static const uint8_t *entry_read(struct log_repair *repair, const struct wanted_entry *wanted)
 {
     const struct scan_log *log = &repair->scan.log;
     uint64_t start = repair->found.start.position;
     if (wanted->end_position <= start || wanted->end_position > log->limit ||
         wanted->end_position % PAGE_BYTES != 0) {
-        return NULL;
+        return nullptr;
     }
     uint64_t kept = wanted->end_position - start;
     uint32_t bytes = kept < ENTRY_BYTES_MAX ? (uint32_t)kept : ENTRY_BYTES_MAX;
@@ -262,7 +263,7 @@ int log_repair_write(struct log_repair *repair, uint8_t *entry, struct fault *fa
     if (repair->state != LOG_REPAIR_WANTS || !is_wanted(repair, header)) {
         return -EINVAL;
     }
-    ASSERT(entry_check(entry, repair->cluster) == NULL);
+    ASSERT(entry_check(entry, repair->cluster) == nullptr);
     const struct wanted_entry wanted = repair->want;
     const struct recovery *found = &repair->found;
     node_header_add(repair, entry, header->position);
@@ -279,7 +280,7 @@ int log_repair_write(struct log_repair *repair, uint8_t *entry, struct fault *fa
     bool in_prefix = header->position < found->end_position;
     bool joins =
         in_prefix
-            ? entry_read(repair, &(struct wanted_entry){below, header->position}) != NULL
+            ? entry_read(repair, &(struct wanted_entry){below, header->position}) != nullptr
             : entry_id_compare(below, found->last) == 0 && header->position == found->end_position;
     if (written > 0 && !first && !joins && damage_remains(repair)) {
         want_entry(repair, below, header->position);
@@ -310,21 +311,21 @@ const uint8_t *log_repair_find(const struct wanted_entry *wanted,
     struct page_mark mark = page_mark_of(bytes + count - PAGE_BYTES);
     uint32_t entry_bytes = ((uint32_t)(mark.position % PAGE_BYTES) + 1) * PAGE_BYTES;
     if (entry_bytes > ENTRY_BYTES_MAX || entry_bytes > count) {
-        return NULL;
+        return nullptr;
     }
     const uint8_t *entry = bytes + count - entry_bytes;
     const struct entry_header *header = entry_header_of(entry);
-    bool named = entry_header_check(header, cluster) == NULL &&
+    bool named = entry_header_check(header, cluster) == nullptr &&
                  header->pages * PAGE_BYTES == entry_bytes && header->term == wanted->id.term &&
                  header->index == wanted->id.index &&
                  header->position + entry_bytes == wanted->end_position;
-    return named && entry_check(entry, cluster) == NULL ? entry : NULL;
+    return named && entry_check(entry, cluster) == nullptr ? entry : nullptr;
 }
 
 bool log_repair_read(struct log_repair *repair, const struct wanted_entry *wanted, uint8_t *entry)
 {
     const uint8_t *found = entry_read(repair, wanted);
-    if (found == NULL) {
+    if (found == nullptr) {
         return false;
     }
     memcpy(entry, found, (size_t)entry_header_of(found)->pages * PAGE_BYTES);

@@ -55,7 +55,8 @@ struct log_repair_config {
     uint64_t cluster;
     uint8_t node;
     uint8_t *buffer; /* RECOVER_BUFFER_BYTES, page aligned; borrowed. */
-    /* As in recover_config, or NULL. The repair then ignores the entries below the checkpoint. */
+    /* As in recover_config, or nullptr. The repair then ignores the entries below the checkpoint.
+     */
     uint8_t *checkpoint_buffer;
 };
 
@@ -88,7 +89,7 @@ MUST_USE bool
 log_repair_read(struct log_repair *repair, const struct wanted_entry *wanted, uint8_t *entry);
 
 /* Find the entry `wanted` in `bytes`, which were read from the ring and end where the entry ends.
- * Returns its first byte, or NULL: it is not there, or not intact. */
+ * Returns its first byte, or nullptr: it is not there, or not intact. */
 const uint8_t *log_repair_find(const struct wanted_entry *wanted,
                                uint64_t cluster,
                                const uint8_t *bytes,

@@ -159,8 +159,8 @@ static void start_snapshot_read(struct recover_pass *pass)
     const struct snapshot_copies copies =
         snapshot_read(&pass->scan.log, &found->start, pass->scan.buffer);
     memcpy(found->snapshot_errors, copies.errors, sizeof found->snapshot_errors);
-    pass->snapshot_bad = copies.pages == NULL;
-    if (!pass->snapshot_bad && visitor != NULL && visitor->snapshot != NULL) {
+    pass->snapshot_bad = copies.pages == nullptr;
+    if (!pass->snapshot_bad && visitor != nullptr && visitor->snapshot != nullptr) {
         visitor->snapshot(visitor->context, &found->start, copies.pages + PAGE_BYTES,
                           copies.byte_count);
     }
@@ -195,22 +195,23 @@ static void prefix_extend(struct recover_pass *pass, const uint8_t *entry)
     evidence_match(&pass->watermark, scan);
 }
 
-/* Scan the last entry of a checkpoint. NULL: the checkpoint does not prove that this log has that
- * entry and all below it. After a loss the log may have been truncated below a checkpoint, so one
- * of an earlier epoch counts only below the truncation position. */
+/* Scan the last entry of a checkpoint. nullptr: the checkpoint does not prove that this log has
+ * that entry and all below it. After a loss the log may have been truncated below a checkpoint, so
+ * one of an earlier epoch counts only below the truncation position. */
 static const uint8_t *checkpoint_entry(struct recover_pass *pass,
                                        const struct checkpoint_header *header)
 {
     struct scan *scan = &pass->scan;
     if (header->position < pass->found->start.position || header->position >= scan->log.limit ||
         !scan_epoch_counts(&scan->log, header->epoch, header->position)) {
-        return NULL;
+        return nullptr;
     }
     const uint8_t *entry = scan_pages(scan, header->position, PAGE_BYTES);
     scan->position = header->position;
     scan->last = (struct entry_id){.term = entry_header_of(entry)->previous_term,
                                    .index = header->index - 1};
-    return scan_next(scan, &entry) == SCAN_ENTRY && scan->last.term == header->term ? entry : NULL;
+    return scan_next(scan, &entry) == SCAN_ENTRY && scan->last.term == header->term ? entry
+                                                                                    : nullptr;
 }
 
 /* Extend the prefix to the newest checkpoint that is intact and belongs to the log, if any is. */
@@ -220,14 +221,15 @@ static void checkpoint_begin(struct recover_pass *pass, uint8_t *bytes)
     struct checkpoint_header headers[CHECKPOINT_AREAS];
     uint32_t count = checkpoint_read_headers(&pass->scan.log, bytes, headers);
     for (const struct checkpoint_header *header = headers; header < headers + count; header++) {
-        const uint8_t *entry =
-            checkpoint_read(&pass->scan.log, header, bytes) ? checkpoint_entry(pass, header) : NULL;
-        if (entry != NULL) {
+        const uint8_t *entry = checkpoint_read(&pass->scan.log, header, bytes)
+                                   ? checkpoint_entry(pass, header)
+                                   : nullptr;
+        if (entry != nullptr) {
             found->checkpoint_index = header->index;
             found->checkpoint_area = header->area;
             found->next_offset = entry_header_of(entry)->first_offset;
             prefix_extend(pass, entry);
-            if (pass->visitor != NULL && pass->visitor->checkpoint != NULL) {
+            if (pass->visitor != nullptr && pass->visitor->checkpoint != nullptr) {
                 pass->visitor->checkpoint(pass->visitor->context, entry_header_of(entry), bytes,
                                           header->byte_count);
             }
@@ -243,7 +245,7 @@ static void prefix_read(struct recover_pass *pass)
 {
     struct recovery *found = pass->found;
     const struct recover_visitor *visitor = pass->visitor;
-    const uint8_t *entry = NULL;
+    const uint8_t *entry = nullptr;
     while (scan_next(&pass->scan, &entry) == SCAN_ENTRY) {
         const struct entry_header *header = entry_header_of(entry);
         /* The superblock names the last entry below the truncation position. One below it with a
@@ -254,7 +256,7 @@ static void prefix_read(struct recover_pass *pass)
             break;
         }
         prefix_extend(pass, entry);
-        if (visitor != NULL && visitor->entry != NULL) {
+        if (visitor != nullptr && visitor->entry != nullptr) {
             visitor->entry(visitor->context, entry);
         }
     }
@@ -282,7 +284,7 @@ int recover(struct disk *disk,
             struct recovery *recovery,
             struct fault *fault)
 {
-    ASSERT(config->buffer != NULL);
+    ASSERT(config->buffer != nullptr);
     struct superblock_set set;
     int result = superblock_load(disk, config->buffer, &set, fault);
     bool slot_lost = config->inspect && result == -EBADMSG && superblock_set_any_valid(&set);
@@ -308,7 +310,7 @@ int recover(struct disk *disk,
     scan_init(&pass.scan, &log, config->buffer, recovery->start.position, recovery->start.last);
     evidence_read(&pass);
     start_snapshot_read(&pass);
-    if (config->checkpoint_buffer != NULL && !pass.snapshot_bad) {
+    if (config->checkpoint_buffer != nullptr && !pass.snapshot_bad) {
         checkpoint_begin(&pass, config->checkpoint_buffer);
     }
     prefix_read(&pass);

@@ -80,8 +80,8 @@ struct recovery {
     uint64_t mismatch_index;
     uint64_t watermark_position;    /* Of the highest watermark page of this epoch; 0: none. */
     struct entry_id watermark_last; /* The last entry below it. */
-    /* Why each copy of the start's snapshot is bad. NULL: the copy is valid, or the log was never
-     * trimmed. One valid copy is enough: wal_open() restores the other one. */
+    /* Why each copy of the start's snapshot is bad. nullptr: the copy is valid, or the log was
+     * never trimmed. One valid copy is enough: wal_open() restores the other one. */
     const char *snapshot_errors[SNAPSHOT_COPIES];
     /* Entries of other nodes cannot repair this log: the start's snapshot or a superblock update is
      * lost. */
@@ -96,7 +96,7 @@ struct recovery {
     char what[512]; /* One line that describes the log; empty for RECOVER_CLEAN. */
 };
 
-/* Receives what recovery reads. Members may be NULL. */
+/* Receives what recovery reads. Members may be nullptr. */
 struct recover_visitor {
     void (*entry)(void *context, const uint8_t *entry);
     /* The snapshot at the start of a trimmed log: `bytes` as given to wal_put_snapshot(). */
@@ -124,8 +124,8 @@ struct recover_config {
     uint8_t node;
     uint32_t lacked_protection;            /* A log that requires any of it gives -ENOKEY. */
     uint8_t *buffer;                       /* RECOVER_BUFFER_BYTES, page aligned; borrowed. */
-    const struct recover_visitor *visitor; /* Or NULL. */
-    /* CHECKPOINT_BYTES_MAX, page aligned: recovery may begin at a checkpoint. Or NULL. */
+    const struct recover_visitor *visitor; /* Or nullptr. */
+    /* CHECKPOINT_BYTES_MAX, page aligned: recovery may begin at a checkpoint. Or nullptr. */
     uint8_t *checkpoint_buffer;
     /* For offline tools: continue although a superblock slot has no valid copy or the file is
      * truncated. The log is then RECOVER_DAMAGED, and recovery.refused has the fault's code.
@@ -149,7 +149,7 @@ const char *recover_kind_name(enum recover_kind kind);
 
 static inline bool recover_snapshot_is_bad(const struct recovery *found)
 {
-    return found->snapshot_errors[0] != NULL || found->snapshot_errors[1] != NULL;
+    return found->snapshot_errors[0] != nullptr || found->snapshot_errors[1] != nullptr;
 }
 static_assert(SNAPSHOT_COPIES == 2, "both copies are examined");
 

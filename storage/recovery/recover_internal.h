@@ -30,7 +30,7 @@ struct maybe_acked {
 struct recover_pass {
     struct scan scan;
     struct recovery *found;
-    const struct recover_visitor *visitor; /* Or NULL. */
+    const struct recover_visitor *visitor; /* Or nullptr. */
     struct evidence watermark;             /* The highest page of the superblock's epoch. */
     struct evidence truncation;
     bool inspects;         /* See recover_config.inspect. */

@@ -18,7 +18,7 @@
 static void visit_known(const struct recover_pass *pass, struct entry_id id, uint64_t position)
 {
     const struct recover_visitor *visitor = pass->visitor;
-    if (visitor != NULL && visitor->known != NULL) {
+    if (visitor != nullptr && visitor->known != nullptr) {
         visitor->known(visitor->context, id, position);
     }
 }
@@ -137,7 +137,7 @@ static bool may_begin_entry(const struct recover_pass *pass, uint64_t position, 
     uint64_t number = marked % PAGE_BYTES;
     bool later = marked - number == position && number >= 1 && number < ENTRY_PAGES_MAX &&
                  position - pass->found->end_position >= number * PAGE_BYTES;
-    return !later || entry_header_check(entry_header_of(page), pass->found->cluster) == NULL;
+    return !later || entry_header_check(entry_header_of(page), pass->found->cluster) == nullptr;
 }
 
 /* If this page was never written, R is found. Otherwise it may have been acknowledged: count it if

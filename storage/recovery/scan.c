@@ -94,13 +94,13 @@ const uint8_t *scan_single_page(struct scan *scan, uint64_t position)
     return scan->buffer;
 }
 
-/* Check both headers of an entry's first page. Returns NULL, or what is wrong. */
+/* Check both headers of an entry's first page. Returns nullptr, or what is wrong. */
 static const char *headers_check(const struct scan_log *log, uint64_t position, const uint8_t *page)
 {
     struct node_header node;
     memcpy(&node, page, sizeof node);
     const char *why = node_header_check(&node, log->store);
-    if (why != NULL) {
+    if (why != nullptr) {
         return why;
     }
     if (node.position != position) {
@@ -115,13 +115,13 @@ static const char *headers_check(const struct scan_log *log, uint64_t position, 
     struct entry_header header;
     memcpy(&header, page + NODE_HEADER_BYTES, sizeof header);
     why = entry_header_check(&header, log->cluster);
-    if (why != NULL) {
+    if (why != nullptr) {
         return why;
     }
     if (header.position != position) {
         return "entry header of another position";
     }
-    return (uint32_t)header.term == page_mark_of(page).term_low ? NULL : "mark of another term";
+    return (uint32_t)header.term == page_mark_of(page).term_low ? nullptr : "mark of another term";
 }
 
 /* Why a page's mark is wrong. Its CRC begins with the cluster id, so an entry of another cluster
@@ -134,7 +134,7 @@ static const char *mark_error(const struct scan_log *log, const uint8_t *page)
     struct entry_header header;
     memcpy(&header, page + NODE_HEADER_BYTES, sizeof header);
     bool foreign = header.cluster != log->cluster &&
-                   entry_header_check(&header, header.cluster) == NULL &&
+                   entry_header_check(&header, header.cluster) == nullptr &&
                    page_mark_valid(page, header.cluster, true);
     return foreign ? "page of another cluster" : "page mark wrong";
 }
@@ -152,12 +152,12 @@ struct scan_page scan_page_judge(const struct scan_log *log, uint64_t position, 
     if (number >= ENTRY_PAGES_MAX || !page_mark_valid(page, log->cluster, first)) {
         /* The headers count only if the mark names this page as a first one. Client data can look
          * like headers, but cannot reach the mark. */
-        bool head = mark.position == position && headers_check(log, position, page) == NULL;
+        bool head = mark.position == position && headers_check(log, position, page) == nullptr;
         return (struct scan_page){
             .state = PAGE_BAD, .begins_entry = head, .why = mark_error(log, page)};
     }
-    const char *why = first ? headers_check(log, marked, page) : NULL;
-    if (why != NULL) {
+    const char *why = first ? headers_check(log, marked, page) : nullptr;
+    if (why != nullptr) {
         return (struct scan_page){.state = PAGE_BAD, .why = why};
     }
     if (marked == position) {
@@ -230,7 +230,7 @@ static enum scan_result scan_try(struct scan *scan, const uint8_t **entry)
         return scan_stop(scan, SCAN_END, "the entry was overwritten between two reads");
     }
     const char *why = entry_check(found, log->cluster);
-    if (why != NULL) {
+    if (why != nullptr) {
         return entry_fail(scan, found, why);
     }
     scan->position += bytes;

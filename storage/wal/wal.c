@@ -31,7 +31,7 @@ uint64_t wal_memory_bytes(void)
 
 struct wal *wal_create(struct mem *mem, const struct wal_config *config)
 {
-    ASSERT(config->disk != NULL);
+    ASSERT(config->disk != nullptr);
     ASSERT(config->node >= 1);
     ASSERT(config->node <= NODE_ID_MAX);
     struct wal *wal = mem_alloc(mem, "wal", 1, sizeof *wal, 64);
@@ -154,7 +154,7 @@ static int start_snapshot_repair(struct wal *wal, const struct recovery *found, 
     }
     const struct scan_log log = scan_log_from(wal->config.disk, found);
     const struct snapshot_copies copies = snapshot_read(&log, &found->start, wal->recover_buffer);
-    if (copies.pages == NULL) {
+    if (copies.pages == nullptr) {
         disk_fault(log.disk, "the snapshot at the log's start could not be read again", -EIO,
                    fault);
         return -EIO;
@@ -205,7 +205,7 @@ int wal_examine(struct wal *wal,
         .buffer = wal->recover_buffer,
         .visitor = visit,
         .checkpoint_buffer =
-            visit != NULL && visit->checkpoint != NULL ? wal->checkpoint.bytes : NULL,
+            visit != nullptr && visit->checkpoint != nullptr ? wal->checkpoint.bytes : nullptr,
     };
     return recover(wal->config.disk, &expected, found, fault);
 }

@@ -45,7 +45,7 @@ struct snapshot_job {
     bool bad[SNAPSHOT_COPIES]; /* While checking: the copies found bad. */
     struct snapshot_id id;
     struct log_start boundary;
-    struct wal_snapshot *result; /* While checking: gets a valid copy; NULL: none is wanted. */
+    struct wal_snapshot *result; /* While checking: gets a valid copy; nullptr: none is wanted. */
 };
 
 enum checkpoint_work {

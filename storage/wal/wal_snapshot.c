@@ -111,7 +111,7 @@ static void copy_read(struct wal *wal, uint32_t copy)
 
 bool wal_check_snapshot(struct wal *wal)
 {
-    return wal_read_snapshot(wal, NULL);
+    return wal_read_snapshot(wal, nullptr);
 }
 
 bool wal_read_snapshot(struct wal *wal, struct wal_snapshot *snapshot)
@@ -131,7 +131,7 @@ bool wal_read_snapshot(struct wal *wal, struct wal_snapshot *snapshot)
     return true;
 }
 
-/* Continue after the check of one copy; `wrong` says why it is bad, NULL if it is valid. A valid
+/* Continue after the check of one copy; `wrong` says why it is bad, nullptr if it is valid. A valid
  * copy overwrites a bad one. The buffer holds one copy, so if only copy 1 is bad, copy 0 is read
  * again before that. */
 static void copy_checked(struct wal *wal, const char *wrong)
@@ -139,16 +139,16 @@ static void copy_checked(struct wal *wal, const char *wrong)
     struct snapshot_job *job = &wal->snapshot;
     uint32_t other = 1 - job->copy;
     bool was_bad = job->bad[job->copy];
-    job->bad[job->copy] = wrong != NULL;
-    wal->counters.states_bad += wrong != NULL && !was_bad;
-    if (wrong == NULL && job->bad[other]) {
+    job->bad[job->copy] = wrong != nullptr;
+    wal->counters.states_bad += wrong != nullptr && !was_bad;
+    if (wrong == nullptr && job->bad[other]) {
         job->work = SNAPSHOT_REPAIR;
         job->copy = other;
         job->bytes = snapshot_used_bytes(wal->snapshot_pages);
         request_queue(wal, IO_SNAPSHOT_WRITE, 0, job->bytes);
     } else if (job->copy == 0) {
         copy_read(wal, 1);
-    } else if (wrong != NULL && !job->bad[0]) {
+    } else if (wrong != nullptr && !job->bad[0]) {
         copy_read(wal, 0);
     } else {
         job->work = SNAPSHOT_NONE; /* Both are valid, or both bad. */
@@ -172,7 +172,7 @@ void wal_snapshot_read_done(struct wal *wal, int32_t result)
     }
     uint32_t byte_count = 0;
     const char *wrong = snapshot_check(wal->snapshot_pages, &job->id, &job->boundary, &byte_count);
-    if (wrong == NULL && job->result != NULL) {
+    if (wrong == nullptr && job->result != nullptr) {
         job->result->start = job->boundary;
         job->result->incomplete = wal->current.start_incomplete != 0;
         job->result->byte_count = byte_count;

@@ -123,8 +123,8 @@ static bool page_begins(const struct walk *walk,
 
 static void page_explain(struct walk_item *item, uint32_t number, const char *why)
 {
-    item->page = item->why == NULL ? number : item->page;
-    item->why = item->why == NULL ? why : item->why;
+    item->page = item->why == nullptr ? number : item->page;
+    item->why = item->why == nullptr ? why : item->why;
 }
 
 /* Judge the pages of the entry at item->position, up to the next entry that begins among them. An
@@ -136,7 +136,7 @@ static void entry_pages_judge(struct walk *walk, struct walk_item *item, bool co
     uint32_t number = 0;
     for (; number < header->pages; number++) {
         uint64_t at = item->position + (uint64_t)number * PAGE_BYTES;
-        const uint8_t *page = NULL;
+        const uint8_t *page = nullptr;
         if (at + PAGE_BYTES > walk->scan.log.limit) {
             page_explain(item, number, "the entry does not fit the ring");
             missing++;
@@ -153,7 +153,8 @@ static void entry_pages_judge(struct walk *walk, struct walk_item *item, bool co
             page_explain(item, number, judged.why);
             item->bad_pages++;
         } else if (!own) {
-            page_explain(item, number, judged.why != NULL ? judged.why : "page of another entry");
+            page_explain(item, number,
+                         judged.why != nullptr ? judged.why : "page of another entry");
             missing++;
         }
     }
@@ -197,7 +198,7 @@ static void entry_show(struct walk *walk, struct walk_item *item, const uint8_t 
     }
     if (item->status == WALK_OK) {
         const char *wrong = entry_check(item->entry, walk->scan.log.cluster);
-        if (wrong == NULL) {
+        if (wrong == nullptr) {
             entry_chain(walk, item);
         } else {
             item->status = WALK_BAD;
@@ -213,7 +214,7 @@ static void entry_show(struct walk *walk, struct walk_item *item, const uint8_t 
 /* The next entry of the prefix. False: it can no longer be read. */
 static bool prefix_show(struct walk *walk, struct walk_item *item)
 {
-    const uint8_t *entry = NULL;
+    const uint8_t *entry = nullptr;
     if (walk->position != walk->scan.position || scan_next(&walk->scan, &entry) != SCAN_ENTRY) {
         return false;
     }
@@ -252,7 +253,7 @@ static void run_show(struct walk *walk, struct walk_item *item, const struct sca
         if (at == durable || at >= walk_end(walk)) {
             break;
         }
-        const uint8_t *page = NULL;
+        const uint8_t *page = nullptr;
         judged = page_judge(walk, at, &page);
     } while (!judged.begins_entry && judged.state == first->state && judged.why == first->why);
     item->bytes = at - item->position;
@@ -270,7 +271,7 @@ bool walk_next(struct walk *walk, struct walk_item *item)
     *item = (struct walk_item){.position = walk->position, .after = walk->last};
     bool proven = walk->position < walk->found->end_position && prefix_show(walk, item);
     if (!proven) {
-        const uint8_t *page = NULL;
+        const uint8_t *page = nullptr;
         struct scan_page judged = page_judge(walk, walk->position, &page);
         if (judged.begins_entry) {
             entry_show(walk, item, page, page_begins(walk, walk->position, page, &judged));

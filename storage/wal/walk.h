@@ -37,7 +37,7 @@ struct walk_item {
     uint64_t bytes;  /* To the next item. */
     bool proven;     /* A part of recovery's prefix. */
     bool damage;     /* A part of what makes the log damaged or suspect. */
-    const char *why; /* The reason for the status; NULL for WALK_OK. */
+    const char *why; /* The reason for the status; nullptr for WALK_OK. */
     uint32_t page;   /* Of an entry: the page that `why` refers to. */
     uint32_t bad_pages;
     struct entry_id after; /* The last entry before it whose headers can be read. */

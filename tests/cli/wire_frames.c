@@ -450,8 +450,8 @@ int main(int argc, char **argv)
         return 2;
     }
     struct prng prng;
-    prng_init(&prng, strtoull(argv[1], NULL, 10));
-    uint64_t count = strtoull(argv[2], NULL, 10);
+    prng_init(&prng, strtoull(argv[1], nullptr, 10));
+    uint64_t count = strtoull(argv[2], nullptr, 10);
     bool broken = argc > 5 && strcmp(argv[5], "--broken") == 0;
     FILE *pcap = fopen(argv[3], "wbe");
     FILE *json = fopen(argv[4], "wbe");
@@ -462,7 +462,7 @@ int main(int argc, char **argv)
         .snap_bytes = PACKET_BYTES,
         .link = PCAP_ETHERNET,
     };
-    if (pcap == NULL || json == NULL || fwrite(&head, sizeof head, 1, pcap) != 1) {
+    if (pcap == nullptr || json == nullptr || fwrite(&head, sizeof head, 1, pcap) != 1) {
         perror("wire_frames");
         return 3;
     }

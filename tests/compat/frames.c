@@ -64,8 +64,8 @@ static bool check(const uint8_t *bytes, uint32_t frame_bytes, uint32_t number)
 int main(int argc, char **argv)
 {
     static uint8_t packet[HEADERS_BYTES + FRAME_BYTES_MAX];
-    FILE *pcap = argc == 2 ? fopen(argv[1], "rbe") : NULL;
-    if (pcap == NULL || fseek(pcap, FILE_HEAD_BYTES, SEEK_SET) != 0) {
+    FILE *pcap = argc == 2 ? fopen(argv[1], "rbe") : nullptr;
+    if (pcap == nullptr || fseek(pcap, FILE_HEAD_BYTES, SEEK_SET) != 0) {
         fprintf(stderr, "usage: frames FILE.pcap\n");
         return 2;
     }

@@ -16,9 +16,9 @@
 static inline void *file_load(const char *path, uint64_t *byte_count)
 {
     FILE *file = fopen(path, "rb");
-    long end = file != NULL && fseek(file, 0, SEEK_END) == 0 ? ftell(file) : 0;
-    void *bytes = end > 0 ? malloc((size_t)end) : NULL;
-    if (bytes == NULL || fseek(file, 0, SEEK_SET) != 0 ||
+    long end = file != nullptr && fseek(file, 0, SEEK_END) == 0 ? ftell(file) : 0;
+    void *bytes = end > 0 ? malloc((size_t)end) : nullptr;
+    if (bytes == nullptr || fseek(file, 0, SEEK_SET) != 0 ||
         fread(bytes, 1, (size_t)end, file) != (size_t)end) {
         replay_fail("cannot read", path);
     }

@@ -43,7 +43,7 @@ write_begin(struct recorded_disk *disk, const struct journal_event *event, const
         .bytes = event->bytes,
         .dsync = event->dsync != 0 && !disk->ignores_flushes,
     };
-    return NULL;
+    return nullptr;
 }
 
 static void write_make_certain(struct recorded_disk *disk, const struct recorded_write *write)
@@ -69,7 +69,7 @@ static const char *write_end(struct recorded_disk *disk, uint64_t operation, uin
         memmove(&disk->pending[i], &disk->pending[i + 1],
                 (disk->pending_count - i) * sizeof disk->pending[0]);
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *flush_begin(struct recorded_disk *disk, uint64_t operation, uint64_t number)
@@ -79,7 +79,7 @@ static const char *flush_begin(struct recorded_disk *disk, uint64_t operation, u
     }
     disk->flushes[disk->flush_count].operation = operation;
     disk->flushes[disk->flush_count++].requested_at = number;
-    return NULL;
+    return nullptr;
 }
 
 static const char *flush_end(struct recorded_disk *disk, uint64_t operation)
@@ -103,7 +103,7 @@ static const char *flush_end(struct recorded_disk *disk, uint64_t operation)
         }
     }
     disk->pending_count = kept;
-    return NULL;
+    return nullptr;
 }
 
 const char *recorded_disk_apply(struct recorded_disk *disk,

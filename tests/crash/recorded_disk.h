@@ -59,7 +59,7 @@ struct power_cut {
 /* Begin with the content of the file at `path`. */
 void recorded_disk_open(struct recorded_disk *disk, const char *path);
 
-/* Apply the event with this number, from 1. Returns NULL, or what no kernel does. */
+/* Apply the event with this number, from 1. Returns nullptr, or what no kernel does. */
 const char *recorded_disk_apply(struct recorded_disk *disk,
                                 const struct journal_event *event,
                                 const uint8_t *data,

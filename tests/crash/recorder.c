@@ -96,7 +96,7 @@ static uint64_t now_ns(void)
 static void journal_append(const struct journal_event *event, const uint8_t *data)
 {
     if (fwrite(event, sizeof *event, 1, rig.journal) != 1 ||
-        (data != NULL && fwrite(data, event->bytes, 1, rig.journal) != 1)) {
+        (data != nullptr && fwrite(data, event->bytes, 1, rig.journal) != 1)) {
         die("cannot write the journal");
     }
     atomic_fetch_add(rig.clock, 1);
@@ -123,13 +123,13 @@ static void answer(uint64_t unique, int error, const void *body, size_t body_byt
 static struct disk_file *file_at(uint64_t node)
 {
     bool exists = node > FUSE_ROOT_ID && node <= FUSE_ROOT_ID + rig.file_count;
-    return exists ? &rig.files[node - FUSE_ROOT_ID - 1] : NULL;
+    return exists ? &rig.files[node - FUSE_ROOT_ID - 1] : nullptr;
 }
 
 static struct fuse_attr attributes(uint64_t node)
 {
     const struct disk_file *file = file_at(node);
-    if (file == NULL) {
+    if (file == nullptr) {
         return (struct fuse_attr){.ino = node, .mode = S_IFDIR | 0700, .nlink = 2};
     }
     return (struct fuse_attr){
@@ -144,9 +144,9 @@ static struct fuse_attr attributes(uint64_t node)
 
 static void handle_lookup(const struct fuse_in_header *request, const char *name)
 {
-    uint64_t number = strtoull(name, NULL, 10);
-    if (request->nodeid != FUSE_ROOT_ID || file_at(FUSE_ROOT_ID + number) == NULL) {
-        answer(request->unique, ENOENT, NULL, 0);
+    uint64_t number = strtoull(name, nullptr, 10);
+    if (request->nodeid != FUSE_ROOT_ID || file_at(FUSE_ROOT_ID + number) == nullptr) {
+        answer(request->unique, ENOENT, nullptr, 0);
         return;
     }
     uint64_t node = FUSE_ROOT_ID + number;
@@ -164,14 +164,14 @@ static void handle_attributes(const struct fuse_in_header *request)
 static void handle_open(const struct fuse_in_header *request)
 {
     struct fuse_open_out out = {.open_flags = FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES};
-    answer(request->unique, file_at(request->nodeid) != NULL ? 0 : EISDIR, &out, sizeof out);
+    answer(request->unique, file_at(request->nodeid) != nullptr ? 0 : EISDIR, &out, sizeof out);
 }
 
 static void handle_read(const struct fuse_in_header *request, const struct fuse_read_in *read)
 {
     const struct disk_file *file = file_at(request->nodeid);
-    if (file == NULL || read->offset > file->bytes) {
-        answer(request->unique, file == NULL ? EISDIR : 0, NULL, 0);
+    if (file == nullptr || read->offset > file->bytes) {
+        answer(request->unique, file == nullptr ? EISDIR : 0, nullptr, 0);
         return;
     }
     uint64_t left = file->bytes - read->offset;
@@ -195,9 +195,9 @@ static void operation_begin(const struct fuse_in_header *request,
         .due_ns = now_ns() + prng_below(&rig.prng, rig.delay_us + 1) * NS_PER_US,
         .event = event,
     };
-    if (data != NULL) {
+    if (data != nullptr) {
         operation->data = malloc(event.bytes);
-        if (operation->data == NULL) {
+        if (operation->data == nullptr) {
             die("no memory");
         }
         memcpy(operation->data, data, event.bytes);
@@ -210,8 +210,9 @@ static void operation_begin(const struct fuse_in_header *request,
 static void handle_write(const struct fuse_in_header *request, const struct fuse_write_in *write)
 {
     const struct disk_file *file = file_at(request->nodeid);
-    if (file == NULL || write->offset > file->bytes || write->size > file->bytes - write->offset) {
-        answer(request->unique, EFBIG, NULL, 0);
+    if (file == nullptr || write->offset > file->bytes ||
+        write->size > file->bytes - write->offset) {
+        answer(request->unique, EFBIG, nullptr, 0);
         return;
     }
     struct journal_event event = {
@@ -228,7 +229,7 @@ static void handle_write(const struct fuse_in_header *request, const struct fuse
 static void handle_flush(const struct fuse_in_header *request)
 {
     rig.flushes++;
-    operation_begin(request, (struct journal_event){.kind = JOURNAL_FLUSH}, NULL);
+    operation_begin(request, (struct journal_event){.kind = JOURNAL_FLUSH}, nullptr);
 }
 
 /* The event must precede the answer. */
@@ -239,14 +240,14 @@ static void operation_end(uint32_t number)
     struct journal_event event = operation.event;
     if (event.kind == JOURNAL_FLUSH) {
         event.kind = JOURNAL_FLUSHED;
-        journal_append(&event, NULL);
-        answer(operation.unique, 0, NULL, 0);
+        journal_append(&event, nullptr);
+        answer(operation.unique, 0, nullptr, 0);
         return;
     }
     memcpy(rig.files[event.disk].image + event.offset, operation.data, event.bytes);
     free(operation.data);
     event.kind = JOURNAL_WRITTEN;
-    journal_append(&event, NULL);
+    journal_append(&event, nullptr);
     struct fuse_write_out out = {.size = event.bytes};
     answer(operation.unique, 0, &out, sizeof out);
 }
@@ -322,14 +323,14 @@ static void request_handle(const struct fuse_in_header *request)
         break;
     }
     case FUSE_RELEASE:
-        answer(request->unique, 0, NULL, 0);
+        answer(request->unique, 0, nullptr, 0);
         break;
     case FUSE_FORGET:
     case FUSE_BATCH_FORGET:
     case FUSE_INTERRUPT:
         break; /* These have no answer. */
     default:
-        answer(request->unique, ENOSYS, NULL, 0);
+        answer(request->unique, ENOSYS, nullptr, 0);
     }
 }
 
@@ -361,7 +362,7 @@ static void serve(void)
         if (timeout_ms != 0) {
             timeout.tv_nsec = (timeout_ms < 0 ? IDLE_MS : timeout_ms) * (long)NS_PER_MS;
         }
-        (void)ppoll(&waited, 1, &timeout, NULL);
+        (void)ppoll(&waited, 1, &timeout, nullptr);
         mounted = requests_handle();
     }
 }
@@ -373,12 +374,12 @@ static void image_load(const char *path)
     struct disk_file *file = &rig.files[rig.file_count++];
     FILE *in = fopen(path, "rb");
     struct stat status;
-    if (in == NULL || fstat(fileno(in), &status) != 0) {
+    if (in == nullptr || fstat(fileno(in), &status) != 0) {
         die(path);
     }
     file->bytes = (uint64_t)status.st_size;
     file->image = malloc(file->bytes);
-    if (file->image == NULL || fread(file->image, 1, file->bytes, in) != file->bytes) {
+    if (file->image == nullptr || fread(file->image, 1, file->bytes, in) != file->bytes) {
         die(path);
     }
     (void)fclose(in);
@@ -390,7 +391,7 @@ static void clock_open(const char *path)
     if (fd < 0 || ftruncate(fd, JOURNAL_CLOCK_BYTES) != 0) {
         die(path);
     }
-    void *page = mmap(NULL, JOURNAL_CLOCK_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    void *page = mmap(nullptr, JOURNAL_CLOCK_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (page == MAP_FAILED) {
         die(path);
     }
@@ -414,11 +415,11 @@ static void mount_here(void)
 static void options_parse(int argc, char **argv)
 {
     static const struct option options[] = {
-        {"folder", required_argument, NULL, 'f'},   {"journal", required_argument, NULL, 'j'},
-        {"clock", required_argument, NULL, 'c'},    {"seed", required_argument, NULL, 's'},
-        {"delay-us", required_argument, NULL, 'd'}, {NULL, 0, NULL, 0},
+        {"folder", required_argument, nullptr, 'f'},   {"journal", required_argument, nullptr, 'j'},
+        {"clock", required_argument, nullptr, 'c'},    {"seed", required_argument, nullptr, 's'},
+        {"delay-us", required_argument, nullptr, 'd'}, {nullptr, 0, nullptr, 0},
     };
-    for (int c = 0; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+    for (int c = 0; (c = getopt_long(argc, argv, "", options, nullptr)) != -1;) {
         switch (c) {
         case 'f':
             rig.folder = optarg;
@@ -430,10 +431,10 @@ static void options_parse(int argc, char **argv)
             clock_open(optarg);
             break;
         case 's':
-            prng_init(&rig.prng, strtoull(optarg, NULL, 10));
+            prng_init(&rig.prng, strtoull(optarg, nullptr, 10));
             break;
         case 'd':
-            rig.delay_us = strtoull(optarg, NULL, 10);
+            rig.delay_us = strtoull(optarg, nullptr, 10);
             break;
         default:
             exit(2);
@@ -442,7 +443,8 @@ static void options_parse(int argc, char **argv)
     for (int i = optind; i < argc && rig.file_count < JOURNAL_DISKS_MAX; i++) {
         image_load(argv[i]);
     }
-    if (rig.folder == NULL || rig.journal == NULL || rig.clock == NULL || rig.file_count == 0) {
+    if (rig.folder == nullptr || rig.journal == nullptr || rig.clock == nullptr ||
+        rig.file_count == 0) {
         fprintf(stderr, "recorder: --folder, --journal, --clock and an image are needed\n");
         exit(2);
     }
@@ -453,7 +455,7 @@ int main(int argc, char **argv)
     prng_init(&rig.prng, 1);
     options_parse(argc, argv);
     struct sigaction action = {.sa_handler = stop};
-    (void)sigaction(SIGTERM, &action, NULL);
+    (void)sigaction(SIGTERM, &action, nullptr);
     mount_here();
     printf("ready\n");
     (void)fflush(stdout);

@@ -107,16 +107,16 @@ static const char *judge_certain(const struct finding *findings, bool is_floor)
             *certain = *found;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static int open_log(uint32_t disk, struct recovery *found)
 {
     static uint8_t *memory;
     uint64_t bytes = wal_memory_bytes() + MEM_GAPS_BYTES;
-    memory = memory != NULL ? memory
-                            : aligned_alloc(PAGE_BYTES, bytes - bytes % PAGE_BYTES + PAGE_BYTES);
-    if (memory == NULL) {
+    memory = memory != nullptr ? memory
+                               : aligned_alloc(PAGE_BYTES, bytes - bytes % PAGE_BYTES + PAGE_BYTES);
+    if (memory == nullptr) {
         replay_fail("no memory", "wal");
     }
     struct mem mem;
@@ -128,7 +128,7 @@ static int open_log(uint32_t disk, struct recovery *found)
         .node = node_number(disk),
         .disk = &rig.disks[disk].model.disk,
     };
-    return wal_open(wal_create(&mem, &config), WAL_WHOLE, NULL, found, &fault);
+    return wal_open(wal_create(&mem, &config), WAL_WHOLE, nullptr, found, &fault);
 }
 
 /* Cut the power during an opening, then open the log. No acknowledged record may be lost by
@@ -143,16 +143,16 @@ static const char *judge_opening(uint32_t disk, bool plain, struct finding *find
     rig.counts.opened_cut_short += result != 0;
     disk_model_crash(model, &rig.prng, plain ? 0 : TEAR_PPM);
     const char *wrong = judge_disk(disk, plain, &findings[disk]);
-    if (wrong == NULL && !recover_is_whole(&findings[disk].recovery)) {
+    if (wrong == nullptr && !recover_is_whole(&findings[disk].recovery)) {
         wrong = "a power cut during an opening left a log that is not whole";
     }
-    if (wrong == NULL && open_log(disk, &found) != 0) {
+    if (wrong == nullptr && open_log(disk, &found) != 0) {
         wrong = "the log cannot be opened";
     }
     rig.counts.opened++;
-    wrong = wrong != NULL ? wrong : judge_disk(disk, true, &findings[disk]);
+    wrong = wrong != nullptr ? wrong : judge_disk(disk, true, &findings[disk]);
     const struct recovery *now = &findings[disk].recovery;
-    if (wrong == NULL && (now->last.index != last.index || now->last.term != last.term)) {
+    if (wrong == nullptr && (now->last.index != last.index || now->last.term != last.term)) {
         wrong = "an opening has changed the log";
     }
     return wrong;
@@ -173,7 +173,7 @@ static const char *judge_hole(struct disk_model *model, const struct recovery *w
     uint64_t begin = whole->start.position;
     uint64_t hole_bytes = (whole->end_position - begin) / 2;
     if (hole_bytes < 3 * ENTRY_BYTES_MAX) {
-        return NULL;
+        return nullptr;
     }
     for (uint64_t at = begin; at < begin + hole_bytes; at += PAGE_BYTES) {
         uint8_t *page = disk_model_page(model, ring_page_offset(&log.geometry, at));
@@ -197,7 +197,7 @@ static const char *judge_hole(struct disk_model *model, const struct recovery *w
     }
     rig.counts.holes++;
     bool is_found = !recover_is_whole(&found) && found.true_last.index == whole->last.index;
-    return is_found ? NULL : "recovery takes a hole for a torn write";
+    return is_found ? nullptr : "recovery takes a hole for a torn write";
 }
 
 /* Resize the log as the power cut has left it. Its copy takes its place among the findings. */
@@ -222,7 +222,7 @@ static const char *judge_resizing(uint32_t disk, struct finding *findings)
         verdict_disk(&larger, node_number(disk), true, &rig.acked, &findings[disk]);
         rig.counts.resized++;
     }
-    if (is_copied && findings[disk].wrong == NULL) {
+    if (is_copied && findings[disk].wrong == nullptr) {
         findings[disk].wrong = judge_hole(&larger, &findings[disk].recovery);
     }
     disk_model_free(&larger);
@@ -249,26 +249,26 @@ static const char *judge(const struct power_cut *image)
 {
     static struct finding findings[JOURNAL_DISKS_MAX];
     bool plain = image->pages != CUT_TORN;
-    const char *wrong = NULL;
-    for (uint32_t i = 0; i < rig.count && wrong == NULL; i++) {
+    const char *wrong = nullptr;
+    for (uint32_t i = 0; i < rig.count && wrong == nullptr; i++) {
         wrong = judge_disk(i, plain, &findings[i]);
     }
-    if (wrong != NULL) {
+    if (wrong != nullptr) {
         return wrong;
     }
     count_image(findings);
     wrong = verdict_cluster(findings, rig.count, &rig.acked);
-    wrong = wrong != NULL ? wrong : judge_certain(findings, image->pages == CUT_NONE);
+    wrong = wrong != nullptr ? wrong : judge_certain(findings, image->pages == CUT_NONE);
     uint32_t disk = (uint32_t)(rig.counts.images % rig.count);
     bool opens =
         rig.counts.images % OPENED_ONE_IN == 0 && recover_is_whole(&findings[disk].recovery);
-    if (wrong == NULL && opens) {
+    if (wrong == nullptr && opens) {
         wrong = judge_opening(disk, plain, findings);
-        wrong = wrong != NULL ? wrong : verdict_cluster(findings, rig.count, &rig.acked);
-    } else if (wrong == NULL && rig.counts.images % RESIZED_ONE_IN == 0) {
+        wrong = wrong != nullptr ? wrong : verdict_cluster(findings, rig.count, &rig.acked);
+    } else if (wrong == nullptr && rig.counts.images % RESIZED_ONE_IN == 0) {
         wrong = judge_resizing(disk, findings);
-        wrong = wrong != NULL ? wrong : verdict_cluster(findings, rig.count, &rig.acked);
-        wrong = wrong != NULL ? wrong : judge_certain(findings, false);
+        wrong = wrong != nullptr ? wrong : verdict_cluster(findings, rig.count, &rig.acked);
+        wrong = wrong != nullptr ? wrong : judge_certain(findings, false);
     }
     return wrong;
 }
@@ -285,7 +285,7 @@ static void image_try(uint64_t cut, const struct power_cut *image)
         pages_before += (uint32_t)rig.disks[i].pending_pages;
     }
     const char *wrong = judge(image);
-    if (wrong != NULL) {
+    if (wrong != nullptr) {
         violated(wrong, cut, image);
     }
     for (uint32_t i = 0; i < rig.count; i++) {
@@ -394,7 +394,7 @@ static void replay(void)
     for (uint64_t at = 0; rig.counts.losses < LOSSES_MAX && journal_next(&at, &event, &data);) {
         number++;
         const char *wrong = recorded_disk_apply(&rig.disks[event.disk], &event, data, number);
-        if (wrong != NULL) {
+        if (wrong != nullptr) {
             violated(wrong, number, &(struct power_cut){0});
         }
         if (event.kind == JOURNAL_WRITE) {
@@ -438,17 +438,17 @@ static void print_counts(void)
 static void options_parse(int argc, char **argv)
 {
     static const struct option options[] = {
-        {"journal", required_argument, NULL, 'j'},
-        {"acks", required_argument, NULL, 'a'},
-        {"cluster", required_argument, NULL, 'c'},
-        {"seed", required_argument, NULL, 's'},
-        {"writer-seed", required_argument, NULL, 'w'},
-        {"images", required_argument, NULL, 'n'},
-        {"retention", required_argument, NULL, 'r'},
-        {"lies", no_argument, NULL, 'l'},
-        {NULL, 0, NULL, 0},
+        {"journal", required_argument, nullptr, 'j'},
+        {"acks", required_argument, nullptr, 'a'},
+        {"cluster", required_argument, nullptr, 'c'},
+        {"seed", required_argument, nullptr, 's'},
+        {"writer-seed", required_argument, nullptr, 'w'},
+        {"images", required_argument, nullptr, 'n'},
+        {"retention", required_argument, nullptr, 'r'},
+        {"lies", no_argument, nullptr, 'l'},
+        {nullptr, 0, nullptr, 0},
     };
-    for (int c = 0; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+    for (int c = 0; (c = getopt_long(argc, argv, "", options, nullptr)) != -1;) {
         switch (c) {
         case 'j':
             rig.journal = file_load(optarg, &rig.journal_bytes);
@@ -457,19 +457,19 @@ static void options_parse(int argc, char **argv)
             history_load(&rig.history, optarg);
             break;
         case 'c':
-            rig.history.cluster = strtoull(optarg, NULL, 16);
+            rig.history.cluster = strtoull(optarg, nullptr, 16);
             break;
         case 's':
-            rig.seed = strtoull(optarg, NULL, 10);
+            rig.seed = strtoull(optarg, nullptr, 10);
             break;
         case 'w':
-            rig.history.seed = strtoull(optarg, NULL, 10);
+            rig.history.seed = strtoull(optarg, nullptr, 10);
             break;
         case 'n':
-            rig.images = strtoull(optarg, NULL, 10);
+            rig.images = strtoull(optarg, nullptr, 10);
             break;
         case 'r':
-            rig.history.retention_bytes = strtoull(optarg, NULL, 10);
+            rig.history.retention_bytes = strtoull(optarg, nullptr, 10);
             break;
         case 'l':
             rig.ignores_flushes = true;
@@ -479,7 +479,7 @@ static void options_parse(int argc, char **argv)
         }
     }
     rig.count = (uint32_t)(argc - optind);
-    if (rig.journal == NULL || rig.history.acks == NULL || rig.count == 0 ||
+    if (rig.journal == nullptr || rig.history.acks == nullptr || rig.count == 0 ||
         rig.count > JOURNAL_DISKS_MAX) {
         replay_fail("needed are a journal, acknowledgements and images", "--help");
     }
@@ -491,7 +491,7 @@ int main(int argc, char **argv)
     prng_init(&rig.prng, rig.seed);
     rig.acked.history = &rig.history;
     rig.disks = calloc(rig.count, sizeof rig.disks[0]);
-    if (rig.disks == NULL) {
+    if (rig.disks == nullptr) {
         replay_fail("no memory", "disks");
     }
     for (uint32_t i = 0; i < rig.count; i++) {

@@ -40,7 +40,7 @@ void history_add_entries(struct history *history, const uint8_t *data, uint32_t 
 {
     for (uint32_t at = 0; at < bytes; at += PAGE_BYTES) {
         const struct entry_header *header = entry_header_of(data + at);
-        if (entry_header_check(header, history->cluster) != NULL) {
+        if (entry_header_check(header, history->cluster) != nullptr) {
             continue;
         }
         for (uint32_t i = 0; i < header->record_count; i++) {
@@ -155,7 +155,7 @@ void verdict_disk(struct disk_model *model,
 {
     struct recovery again;
     struct reading reading = {.acked = acked, .finding = finding};
-    finding->wrong = NULL;
+    finding->wrong = nullptr;
     finding->contradiction_offset = UINT64_MAX;
     uint64_t writes = model->write_count;
     int result = recover_once(model, node, &reading, &again);
@@ -177,7 +177,7 @@ void verdict_disk(struct disk_model *model,
     } else if (!reading.begun) {
         finding->next_offset = found->start.offset;
     }
-    if (finding->wrong == NULL && finding->next_offset != found->next_offset) {
+    if (finding->wrong == nullptr && finding->next_offset != found->next_offset) {
         finding->wrong = "recovery counts other records than it shows";
     }
 }
@@ -222,7 +222,7 @@ verdict_cluster(const struct finding *findings, uint32_t count, const struct ack
 {
     uint32_t there = 0;
     for (uint32_t i = 0; i < count; i++) {
-        if (findings[i].wrong != NULL) {
+        if (findings[i].wrong != nullptr) {
             return findings[i].wrong;
         }
         there += finding_has(&findings[i], acked);
@@ -243,5 +243,5 @@ verdict_cluster(const struct finding *findings, uint32_t count, const struct ack
             return "less is kept than the retention";
         }
     }
-    return NULL;
+    return nullptr;
 }

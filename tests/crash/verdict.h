@@ -74,8 +74,8 @@ void verdict_disk(struct disk_model *model,
 /* Whether every acknowledged record is on this disk: readable, reported as missing, or trimmed. */
 bool finding_has(const struct finding *finding, const struct acknowledged *acked);
 
-/* Judge all disks of a cluster. Returns NULL, or what is wrong. These two texts mean that records
- * are lost. */
+/* Judge all disks of a cluster. Returns nullptr, or what is wrong. These two texts mean that
+ * records are lost. */
 extern const char verdict_lost[];
 extern const char verdict_electable[];
 const char *

@@ -87,7 +87,7 @@ static void clock_open(const char *path)
     int fd = open(path, O_RDONLY);
     void *page = MAP_FAILED;
     if (fd >= 0) {
-        page = mmap(NULL, JOURNAL_CLOCK_BYTES, PROT_READ, MAP_SHARED, fd, 0);
+        page = mmap(nullptr, JOURNAL_CLOCK_BYTES, PROT_READ, MAP_SHARED, fd, 0);
         (void)close(fd);
     }
     if (page == MAP_FAILED) {
@@ -101,7 +101,7 @@ static void pause_sometimes(struct prng *prng)
     if (prng_below(prng, 100) < PAUSE_PERCENT) {
         const struct timespec pause = {
             .tv_nsec = (long)prng_between(prng, PAUSE_US_MIN, PAUSE_US_MAX) * (long)NS_PER_US};
-        (void)nanosleep(&pause, NULL);
+        (void)nanosleep(&pause, nullptr);
     }
 }
 
@@ -113,7 +113,7 @@ static void session_reopen(struct thole *client)
         die("reopen", thole_error_text(client));
     }
     const struct timespec pause = {.tv_nsec = FULL_PAUSE_MS * NS_PER_MS};
-    (void)nanosleep(&pause, NULL);
+    (void)nanosleep(&pause, nullptr);
 }
 
 /* Wait until at most `pending_max` records are pending. */
@@ -156,18 +156,18 @@ static void append_records(struct thole *client, uint64_t seed, uint64_t records
 int main(int argc, char **argv)
 {
     static const struct option options[] = {
-        {"config", required_argument, NULL, 'c'},
-        {"clock", required_argument, NULL, 'k'},
-        {"acks", required_argument, NULL, 'a'},
-        {"seed", required_argument, NULL, 's'},
-        {"records", required_argument, NULL, 'n'},
-        {"early", no_argument, NULL, 'e'},
-        {NULL, 0, NULL, 0},
+        {"config", required_argument, nullptr, 'c'},
+        {"clock", required_argument, nullptr, 'k'},
+        {"acks", required_argument, nullptr, 'a'},
+        {"seed", required_argument, nullptr, 's'},
+        {"records", required_argument, nullptr, 'n'},
+        {"early", no_argument, nullptr, 'e'},
+        {nullptr, 0, nullptr, 0},
     };
     settings.on_completion = record_outcome;
     uint64_t seed = 1;
     uint64_t records = 0;
-    for (int c = 0; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+    for (int c = 0; (c = getopt_long(argc, argv, "", options, nullptr)) != -1;) {
         switch (c) {
         case 'c':
             settings.config_path = optarg;
@@ -182,22 +182,22 @@ int main(int argc, char **argv)
             acks = fopen(optarg, "wb");
             break;
         case 's':
-            seed = strtoull(optarg, NULL, 10);
+            seed = strtoull(optarg, nullptr, 10);
             break;
         case 'n':
-            records = strtoull(optarg, NULL, 10);
+            records = strtoull(optarg, nullptr, 10);
             break;
         default:
             return 2;
         }
     }
-    if (acks == NULL || event_clock == NULL || records == 0) {
+    if (acks == nullptr || event_clock == nullptr || records == 0) {
         fprintf(stderr, "writer: --config, --clock, --acks and --records are needed\n");
         return 2;
     }
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
-    if (client == NULL) {
+    if (client == nullptr) {
         die("open", error.text);
     }
     append_records(client, seed, records);

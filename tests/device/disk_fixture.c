@@ -31,7 +31,7 @@ int disk_open(struct disk **disk, enum kind kind, enum disk_access access, struc
     struct disk_uring_config config = {
         .path = path,
         .access = access,
-        .region = kind == KIND_URING ? mem.base : NULL,
+        .region = kind == KIND_URING ? mem.base : nullptr,
         .region_bytes = mem.bytes,
     };
     return disk_uring_open(disk, &mem, &config, fault);
@@ -49,7 +49,7 @@ struct disk *disk_create(enum kind kind)
     if (disk_file_create(path, DISK_BYTES, &fault) != 0) {
         fail_msg("%s", fault.text);
     }
-    struct disk *disk = NULL;
+    struct disk *disk = nullptr;
     if (disk_open(&disk, kind, DISK_ACCESS_WRITE, &fault) != 0) {
         fail_msg("%s", fault.text);
     }
@@ -68,8 +68,8 @@ void disk_remove(struct disk *disk)
 bool folder_make(void)
 {
     const char *base = getenv("THOLE_TEST_DIR");
-    (void)snprintf(folder, sizeof(folder), "%s/test_disk_XXXXXX", base == NULL ? "." : base);
-    if (mkdtemp(folder) == NULL) {
+    (void)snprintf(folder, sizeof(folder), "%s/test_disk_XXXXXX", base == nullptr ? "." : base);
+    if (mkdtemp(folder) == nullptr) {
         print_message("skipped: cannot make a folder at %s\n", folder);
         return false;
     }

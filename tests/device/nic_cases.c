@@ -70,7 +70,7 @@ static bool connect_once(const struct nic_cases *cases, struct nic *from, struct
             return true;
         }
         struct timespec nap = {.tv_nsec = 100000};
-        (void)nanosleep(&nap, NULL);
+        (void)nanosleep(&nap, nullptr);
     }
     return false;
 }
@@ -103,7 +103,7 @@ static void frame_exchange(const struct nic_cases *cases, uint32_t bytes)
         .to = to->self,
         .head = sent,
         .head_bytes = head_bytes,
-        .body = bytes > head_bytes ? sent + head_bytes : NULL,
+        .body = bytes > head_bytes ? sent + head_bytes : nullptr,
         .body_bytes = bytes - head_bytes,
     };
     assert_int_equal(nic_tx_burst(from, &send, 1), 1);
@@ -281,7 +281,7 @@ static void *storm_run(void *argument)
     struct storm *storm = argument;
     struct prng prng;
     prng_init(&prng, storm->seed);
-    if (storm->cases->thread_enter != NULL) {
+    if (storm->cases->thread_enter != nullptr) {
         storm->cases->thread_enter();
     }
     for (uint32_t round = 0; round < storm->cases->storm_rounds; round++) {
@@ -294,10 +294,10 @@ static void *storm_run(void *argument)
         storm_receive(storm, storm->nics[0]);
         storm_receive(storm, storm->nics[1]);
     }
-    if (storm->cases->thread_leave != NULL) {
+    if (storm->cases->thread_leave != nullptr) {
         storm->cases->thread_leave();
     }
-    return NULL;
+    return nullptr;
 }
 
 uint64_t nic_case_two_threads_send_to_each_other(const struct nic_cases *cases, uint64_t seed)
@@ -313,11 +313,11 @@ uint64_t nic_case_two_threads_send_to_each_other(const struct nic_cases *cases, 
             .sending_count = &sending_count,
             .seed = seed + i,
         };
-        assert_int_equal(pthread_create(&threads[i], NULL, storm_run, &storms[i]), 0);
+        assert_int_equal(pthread_create(&threads[i], nullptr, storm_run, &storms[i]), 0);
     }
     uint64_t missing = 0;
     for (uint32_t i = 0; i < 2; i++) {
-        assert_int_equal(pthread_join(threads[i], NULL), 0);
+        assert_int_equal(pthread_join(threads[i], nullptr), 0);
         assert_true(storms[i].broken == 0);
         assert_true(storms[i].sent > 0);
         assert_true(storms[i].received > 0);

@@ -16,7 +16,7 @@ struct nic_cases {
     bool in_order;      /* Frames arrive in order, which the contract does not promise. */
     bool not_to_itself; /* A port cannot send to itself, as on a segment. */
     uint32_t storm_rounds;
-    void (*thread_enter)(void); /* For each thread of a case; NULL: nothing to do. */
+    void (*thread_enter)(void); /* For each thread of a case; nullptr: nothing to do. */
     void (*thread_leave)(void);
 };
 

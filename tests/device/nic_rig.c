@@ -39,7 +39,7 @@ uint32_t rig_port_count(void)
 void rig_sleep_1ms(void)
 {
     struct timespec time = {.tv_nsec = 1000000};
-    (void)nanosleep(&time, NULL);
+    (void)nanosleep(&time, nullptr);
 }
 
 /* ---- Ports ---- */
@@ -88,7 +88,7 @@ port_open(struct nic **nics, uint32_t port, const char *options, const struct ni
 
 struct nic *rig_port_open(uint32_t port, const char *options, const struct nic_port_config *more)
 {
-    struct nic *nic = NULL;
+    struct nic *nic = nullptr;
     port_open(&nic, port, options, more);
     return nic;
 }

@@ -119,7 +119,7 @@ void segment_case_silent_neighbour_is_requested_again_and_expires(void **state)
     nic_case_connect(&cases);
     /* AF_XDP reads copies of ARP packets after a check of its watch. They renew the neighbour. */
     for (uint32_t i = 0; i < 5 && requests == 0; i++) {
-        (void)nanosleep(&time, NULL);
+        (void)nanosleep(&time, nullptr);
         nic_case_drain(&cases);
         uint64_t before = cases.nics[0]->counters.tx_arp;
         (void)nic_tx_burst(cases.nics[0], &send, 1);
@@ -128,7 +128,7 @@ void segment_case_silent_neighbour_is_requested_again_and_expires(void **state)
     assert_int_equal(requests, 1);
     rig_poll(&cases, 5); /* Receive the ARP reply. */
     time.tv_nsec = 3 * FRESH_NS;
-    (void)nanosleep(&time, NULL);
+    (void)nanosleep(&time, nullptr);
     struct nic_frame frame;
     assert_int_equal(nic_rx_burst(cases.nics[0], &frame, 1), 0);
     uint64_t unresolved = cases.nics[0]->counters.tx_unresolved;
@@ -148,7 +148,7 @@ void segment_case_ping_is_answered(void **state)
     assert_true(child >= 0);
     if (child == 0) {
         (void)execlp("ping", "ping", "-q", "-c", "3", "-i", "0.1", "-W", "5", "-s", "1400",
-                     "10.9.0.1", (char *)NULL);
+                     "10.9.0.1", (char *)nullptr);
         _exit(RIG_SKIPPED);
     }
     int status = 0;
@@ -322,7 +322,7 @@ void segment_case_one_burst_reaches_a_frame_behind_unwanted_ones(void **state)
 
 static void expect_refusal(uint32_t port, const struct nic_port_config *config, const char *word)
 {
-    struct nic *nic = NULL;
+    struct nic *nic = nullptr;
     struct fault fault = {0};
     assert_true(rig_port_try_open(&nic, port, "", config, &fault) < 0);
     print_message("%s\n", fault.text);
@@ -372,7 +372,7 @@ static void *server_run(void *argument)
         rig_sleep_1ms();
     }
     nic_dpdk_thread_leave();
-    return NULL;
+    return nullptr;
 }
 
 void segment_case_address_of_another_host_is_refused(void **state)
@@ -380,11 +380,11 @@ void segment_case_address_of_another_host_is_refused(void **state)
     (void)state;
     struct server server = {.nic = rig_port_open(0, "", &rig_plain)};
     pthread_t thread;
-    assert_int_equal(pthread_create(&thread, NULL, server_run, &server), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, server_run, &server), 0);
     struct nic_port_config same = {.self = rig_address(0)};
     expect_refusal(1, &same, "10.9.0.1 is taken");
     atomic_store(&server.ended, true);
-    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(pthread_join(thread, nullptr), 0);
     nic_close(server.nic);
 }
 
@@ -402,6 +402,6 @@ void segment_case_close_restores_the_interface(void **state)
     segment_describe("p0", after, sizeof(after));
     assert_true(strlen(before) > 0);
     assert_string_equal(after, before);
-    assert_true((strstr(during, "xdp") != NULL) == rig_is_xdp());
+    assert_true((strstr(during, "xdp") != nullptr) == rig_is_xdp());
     assert_true(segment_ip("link set p0 promisc off"));
 }

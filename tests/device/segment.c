@@ -27,7 +27,7 @@ void segment_describe(const char *interface, char *text, uint32_t bytes)
     (void)snprintf(command, sizeof(command), "ip -details -oneline link show dev %s", interface);
     text[0] = '\0';
     FILE *pipe = popen(command, "re");
-    if (pipe != NULL) {
+    if (pipe != nullptr) {
         text[fread(text, 1, bytes - 1, pipe)] = '\0';
         (void)pclose(pipe);
     }
@@ -70,7 +70,7 @@ const char *segment_open(bool needs_root)
     for (uint32_t i = 0; i < PAIRS && created; i++) {
         created = pair_create(i, 1);
     }
-    return created ? NULL : "no bridge or no virtual cards can be created here";
+    return created ? nullptr : "no bridge or no virtual cards can be created here";
 }
 
 int segment_injector_open(void)

@@ -13,7 +13,7 @@
 #define SEGMENT_SPARE       5u
 
 /* Enter a new network namespace and create the segment there. Call it before any thread starts.
- * Returns NULL, or why it failed; with `needs_root` it fails without root privilege outside. */
+ * Returns nullptr, or why it failed; with `needs_root` it fails without root privilege outside. */
 const char *segment_open(bool needs_root);
 
 /* Create a pair anew, with this many queues. At first each has one. */

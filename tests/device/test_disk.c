@@ -333,14 +333,14 @@ static void *open_and_write(void *argument)
     struct disk *disk = argument;
     struct disk_io write = {.op = DISK_WRITE, .bytes = PAGE_BYTES, .buffer = pages};
     int result = disk_transfer(disk, &write);
-    return result == 0 ? disk : NULL;
+    return result == 0 ? disk : nullptr;
 }
 
 static void check_other_thread(enum kind kind)
 {
     struct disk *disk = disk_create(kind);
     pthread_t thread;
-    assert_int_equal(pthread_create(&thread, NULL, open_and_write, disk), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, open_and_write, disk), 0);
     void *result;
     assert_int_equal(pthread_join(thread, &result), 0);
     assert_ptr_equal(result, disk);
@@ -399,7 +399,7 @@ int main(void)
     if (!folder_make()) {
         return SKIPPED;
     }
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(tests, nullptr, nullptr);
     (void)unlink(path);
     (void)rmdir(folder);
     return failed;

@@ -32,7 +32,7 @@ static int check_refusal(const struct disk_uring_config *config, const char *wor
     int results[FILE_KINDS];
     for (uint32_t i = 0; i < FILE_KINDS; i++) {
         assert_int_equal(mem_open(&mem, REGION_BYTES), 0);
-        struct disk *disk = NULL;
+        struct disk *disk = nullptr;
         struct fault fault = {0};
         struct disk_posix_config posix = {.path = config->path, .access = config->access};
         results[i] = file_kinds[i] == KIND_POSIX ? disk_posix_open(&disk, &mem, &posix, &fault)
@@ -87,7 +87,7 @@ static void a_locked_file_is_refused_except_for_shared_reading(void **state)
 
     config.access = DISK_ACCESS_READ_SHARED;
     assert_int_equal(mem_open(&mem, REGION_BYTES), 0);
-    struct disk *reader = NULL;
+    struct disk *reader = nullptr;
     struct fault fault = {0};
     assert_int_equal(disk_uring_open(&reader, &mem, &config, &fault), 0);
     disk_close(reader);
@@ -141,11 +141,11 @@ static void open_after_a_lock(bool exited, uint32_t hold_ms)
     pid_t keeper = fork();
     if (keeper == 0) {
         struct timespec hold = {.tv_sec = hold_ms / 1000, .tv_nsec = hold_ms % 1000 * 1000000};
-        _exit(nanosleep(&hold, NULL) == 0 ? 0 : CHILD_FAILED);
+        _exit(nanosleep(&hold, nullptr) == 0 ? 0 : CHILD_FAILED);
     }
     (void)close(fd);
     assert_int_equal(mem_open(&mem, REGION_BYTES), 0);
-    struct disk *disk = NULL;
+    struct disk *disk = nullptr;
     struct disk_uring_config config = {.path = path};
     assert_int_equal(disk_uring_open(&disk, &mem, &config, &fault), 0);
     int status = 0;
@@ -230,7 +230,7 @@ static void a_create_refuses_an_existing_file_and_too_little_space(void **state)
         _exit(CHILD_FAILED);
     }
     pages = mem_alloc(&mem, "pages", 1, PAGE_BYTES, PAGE_BYTES);
-    struct disk *disk = NULL;
+    struct disk *disk = nullptr;
     struct fault fault = {0};
     struct disk_uring_config config = {.path = path};
     int result = disk_uring_open(&disk, &mem, &config, &fault);
@@ -288,7 +288,7 @@ int main(void)
     if (!folder_make()) {
         return SKIPPED;
     }
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(tests, nullptr, nullptr);
     (void)unlink(path);
     (void)rmdir(folder);
     return failed;

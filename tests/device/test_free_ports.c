@@ -59,7 +59,7 @@ static void other_run_skips_ports_that_are_not_bound_yet(void **state)
     assert_int_not_equal(second, first);
     assert_int_equal(close(ends[0]), 0);
     assert_int_equal(close(ends[1]), 0);
-    assert_int_equal(waitpid(child, NULL, 0), child);
+    assert_int_equal(waitpid(child, nullptr, 0), child);
 }
 
 int main(void)
@@ -69,5 +69,5 @@ int main(void)
         cmocka_unit_test(search_skips_a_bound_port),
         cmocka_unit_test(other_run_skips_ports_that_are_not_bound_yet),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -42,22 +42,22 @@ static int teardown(void **state)
 static bool put(struct packet packet)
 {
     struct inbox_slot *slot = inbox_reserve(inbox, sizeof packet);
-    if (slot != NULL) {
+    if (slot != nullptr) {
         memcpy(slot->packet, &packet, sizeof packet);
         inbox_publish(slot);
         inbox_wake(inbox);
     }
-    return slot != NULL;
+    return slot != nullptr;
 }
 
 static bool get(struct packet *packet)
 {
     const struct inbox_slot *slot = inbox_peek(inbox);
-    if (slot != NULL) {
+    if (slot != nullptr) {
         memcpy(packet, slot->packet, sizeof *packet);
         inbox_pop(inbox);
     }
-    return slot != NULL;
+    return slot != nullptr;
 }
 
 static bool is_readable(int wait_ms)
@@ -116,7 +116,7 @@ static void *produce(void *context)
             (void)sched_yield();
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void owner_that_sleeps_gets_every_packet_in_order(void **state)
@@ -127,7 +127,7 @@ static void owner_that_sleeps_gets_every_packet_in_order(void **state)
     uint32_t next[PRODUCERS] = {0};
     for (uint32_t i = 0; i < PRODUCERS; i++) {
         producers[i] = i;
-        assert_int_equal(pthread_create(&threads[i], NULL, produce, &producers[i]), 0);
+        assert_int_equal(pthread_create(&threads[i], nullptr, produce, &producers[i]), 0);
     }
     for (uint32_t i = 0; i < PRODUCERS * PACKETS; i++) {
         struct packet packet = {0};
@@ -139,7 +139,7 @@ static void owner_that_sleeps_gets_every_packet_in_order(void **state)
         assert_int_equal(packet.number, next[packet.producer]++);
     }
     for (uint32_t i = 0; i < PRODUCERS; i++) {
-        assert_int_equal(pthread_join(threads[i], NULL), 0);
+        assert_int_equal(pthread_join(threads[i], nullptr), 0);
     }
 }
 
@@ -155,5 +155,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(owner_that_sleeps_gets_every_packet_in_order, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

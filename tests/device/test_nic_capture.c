@@ -218,5 +218,5 @@ int main(void)
         cmocka_unit_test(file_ends_with_a_block_below_its_maximum),
         cmocka_unit_test(failed_write_is_reported_and_leaves_complete_blocks),
     };
-    return cmocka_run_group_tests(tests, NULL, stop);
+    return cmocka_run_group_tests(tests, nullptr, stop);
 }

@@ -93,7 +93,7 @@ static enum tag_item tag_item_of(const struct rte_flow_item *item)
 {
     const struct rte_flow_item_vlan *spec = item->spec;
     const struct rte_flow_item_vlan *mask = item->mask;
-    if (item->type != RTE_FLOW_ITEM_TYPE_VLAN || spec == NULL) {
+    if (item->type != RTE_FLOW_ITEM_TYPE_VLAN || spec == nullptr) {
         return item->type == RTE_FLOW_ITEM_TYPE_VLAN ? TAG_EMPTY : TAG_NONE;
     }
     assert_int_equal(spec->hdr.vlan_tci, RTE_BE16(VLAN));
@@ -170,7 +170,7 @@ static int start(void)
     steering_configure(&steering, &info, &settings);
     card.pair_count = steering_pair_count(&steering, &info);
     card.has_rss = settings.rxmode.mq_mode == RTE_ETH_MQ_RX_RSS;
-    if (settings.rx_adv_conf.rss_conf.rss_key != NULL) {
+    if (settings.rx_adv_conf.rss_conf.rss_key != nullptr) {
         memcpy(card.key, settings.rx_adv_conf.rss_conf.rss_key, KEY_BYTES);
     }
     for (uint32_t slot = 0; slot < card.model.slot_count; slot++) {
@@ -244,7 +244,7 @@ static void mana_refuses_a_number_of_groups_that_is_no_power_of_two(void **state
         plan(is_mana ? mana : vmxnet3, count);
         assert_int_equal(rte_eth_dev_info_get(0, &info), 0);
         assert_int_equal(steering_check_count(&spec, &info, count, &fault), fits ? 0 : -ENOSPC);
-        assert_int_equal(strstr(fault.text, "--group") == NULL, fits);
+        assert_int_equal(strstr(fault.text, "--group") == nullptr, fits);
     }
 }
 
@@ -313,5 +313,5 @@ int main(void)
         cmocka_unit_test(bad_descriptor_in_the_last_queue_of_ena_fails_the_port),
     };
     prng_init(&prng, SEED);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

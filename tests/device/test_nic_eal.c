@@ -50,7 +50,7 @@ static void limits_set(const struct child *child)
     (void)dup2(out, STDERR_FILENO);
     limits_set(child);
     if (child->unprivileged && getuid() == 0 &&
-        (setgroups(0, NULL) != 0 || setgid(UID_NOBODY) != 0 || setuid(UID_NOBODY) != 0)) {
+        (setgroups(0, nullptr) != 0 || setgid(UID_NOBODY) != 0 || setuid(UID_NOBODY) != 0)) {
         _exit(CHILD_FAILED);
     }
     static const struct nic_address addresses[2] = {{IP_V4(1), 1}, {IP_V4(2), 2}};
@@ -169,7 +169,7 @@ static void argument_for_which_eal_ends_the_process_is_a_usage_error(void **stat
 static void lack_of_memory_is_an_environment_error_with_the_amount(void **state)
 {
     (void)state;
-    if (__asan_init != NULL) {
+    if (__asan_init != nullptr) {
         skip();
     }
     struct outcome outcome;
@@ -188,5 +188,5 @@ int main(void)
         cmocka_unit_test(argument_for_which_eal_ends_the_process_is_a_usage_error),
         cmocka_unit_test(lack_of_memory_is_an_environment_error_with_the_amount),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -44,7 +44,7 @@ static void create(const char *folder, const char *name, const char *text)
 static int sys_cover(void **state)
 {
     (void)state;
-    return mount("sys", "/sys", "tmpfs", 0, NULL);
+    return mount("sys", "/sys", "tmpfs", 0, nullptr);
 }
 
 static int sys_uncover(void **state)
@@ -117,7 +117,7 @@ static void netvsc_leaves_the_interfaces_of_hyper_v_alone(void **state)
     (void)state;
     struct fault fault;
     assert_int_equal(eal_start(&(struct eal_needs){0}, &(struct eal_arguments){0}, &fault), 0);
-    const struct rte_devargs *device = rte_devargs_next("vdev", NULL);
+    const struct rte_devargs *device = rte_devargs_next("vdev", nullptr);
     assert_non_null(device);
     assert_memory_equal(device->name, "net_vdev_netvsc", strlen("net_vdev_netvsc"));
     assert_string_equal(device->args, "ignore=1");
@@ -127,7 +127,7 @@ static void netvsc_leaves_the_interfaces_of_hyper_v_alone(void **state)
 int main(void)
 {
     if (unshare(CLONE_NEWNS | CLONE_NEWNET) != 0 ||
-        mount("", "/", "", MS_REC | MS_PRIVATE, NULL) != 0) {
+        mount("", "/", "", MS_REC | MS_PRIVATE, nullptr) != 0) {
         (void)fputs("skipped: a mount namespace needs root\n", stderr);
         return SKIPPED;
     }
@@ -139,5 +139,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(start_counts_the_pages_in_its_turn, sys_cover, sys_uncover),
         cmocka_unit_test(netvsc_leaves_the_interfaces_of_hyper_v_alone),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

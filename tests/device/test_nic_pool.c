@@ -17,13 +17,13 @@ static void lone_frames_without_a_cache_use_one_buffer(void **state)
     const struct pool_plan plan = pool_plan(NIC_AF_XDP, PORT_MTU_DEFAULT, 255);
     struct rte_mempool *pool = pool_open(&plan, 0, SOCKET_ID_ANY);
     assert_non_null(pool);
-    void *first = NULL;
+    void *first = nullptr;
     for (uint32_t i = 0; i < 10000; i++) {
-        void *buffer = NULL;
-        assert_int_equal(rte_mempool_generic_get(pool, &buffer, 1, NULL), 0);
-        first = first != NULL ? first : buffer;
+        void *buffer = nullptr;
+        assert_int_equal(rte_mempool_generic_get(pool, &buffer, 1, nullptr), 0);
+        first = first != nullptr ? first : buffer;
         assert_ptr_equal(buffer, first);
-        rte_mempool_generic_put(pool, &buffer, 1, NULL);
+        rte_mempool_generic_put(pool, &buffer, 1, nullptr);
     }
     rte_mempool_free(pool);
     nic_close(nics[0]);
@@ -36,5 +36,5 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lone_frames_without_a_cache_use_one_buffer),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -277,7 +277,7 @@ static void port_whose_card_asks_for_a_reset_fails(void **state)
     rig_open(&cases, &rig_plain);
     assert_int_equal(nic_dpdk_port_failure(cases.nics[0]), NIC_PORT_WORKS);
     (void)rte_eth_dev_callback_process((struct rte_eth_dev *)(void *)rte_eth_devices,
-                                       RTE_ETH_EVENT_INTR_RESET, NULL);
+                                       RTE_ETH_EVENT_INTR_RESET, nullptr);
     assert_int_equal(nic_dpdk_port_failure(cases.nics[0]), NIC_PORT_RESET);
     rig_close(&cases);
 }
@@ -302,7 +302,7 @@ static void only_tap_is_given_the_mac_of_its_port(void **state)
 {
     (void)state;
     struct fault fault = {0};
-    struct nic *nic = NULL;
+    struct nic *nic = nullptr;
     mac_refusal = -ENOSPC;
     int result = rig_port_try_open(&nic, 1, "", &rig_plain, &fault);
     assert_int_equal(result, rig_is_tap() ? -ENOSPC : 0);
@@ -337,7 +337,7 @@ static void larger_mtu_carries_larger_frames(void **state)
     (void)snprintf(options, sizeof(options), ",mtu=%u", mtu);
     (void)snprintf(remedy, sizeof(remedy), "ip link set dev p0 mtu %u", mtu);
     struct fault fault = {0};
-    struct nic *nic = NULL;
+    struct nic *nic = nullptr;
     assert_int_not_equal(rig_port_try_open(&nic, 0, options, &rig_plain, &fault), 0);
     print_message("%s\n", fault.text);
     assert_non_null(strstr(fault.text, remedy));
@@ -370,12 +370,12 @@ static int eal_teardown(void **state)
  * in one process, and to close what a failed test leaves open. */
 static int run(const struct CMUnitTest *test)
 {
-    (void)fflush(NULL);
+    (void)fflush(nullptr);
     pid_t child = fork();
     if (child == 0) {
         const struct CMUnitTest tests[] = {*test};
-        int failed = cmocka_run_group_tests_name(rig_driver, tests, NULL, eal_teardown);
-        (void)fflush(NULL);
+        int failed = cmocka_run_group_tests_name(rig_driver, tests, nullptr, eal_teardown);
+        (void)fflush(nullptr);
         _exit(failed);
     }
     int status = 0;
@@ -392,12 +392,12 @@ static int run(const struct CMUnitTest *test)
 int main(int argc, char **argv)
 {
     rig_driver = argc > 1 ? argv[1] : rig_driver;
-    const char *reason = NULL;
+    const char *reason = nullptr;
     if (rig_is_tap() && access("/dev/net/tun", R_OK | W_OK) != 0) {
         reason = "/dev/net/tun cannot be opened here";
     }
-    reason = reason == NULL && !rig_is_vhost() ? segment_open(rig_is_xdp()) : reason;
-    if (reason != NULL) {
+    reason = reason == nullptr && !rig_is_vhost() ? segment_open(rig_is_xdp()) : reason;
+    if (reason != nullptr) {
         (void)fprintf(stderr, "skipped: %s\n", reason);
         return RIG_SKIPPED;
     }
@@ -443,7 +443,7 @@ int main(int argc, char **argv)
     for (uint32_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++) {
         bool selected = argc <= 2 || strcmp(argv[2], tests[i].test.name) == 0;
         bool runs =
-            (!rig_is_tap() && !rig_is_vhost()) || strstr(tests[i].also_for, rig_driver) != NULL;
+            (!rig_is_tap() && !rig_is_vhost()) || strstr(tests[i].also_for, rig_driver) != nullptr;
         if (selected && runs) {
             failed += run(&tests[i].test);
         }

@@ -207,14 +207,14 @@ static void raw_send(const uint8_t *packet, uint32_t bytes, uint32_t segments)
     group_name(name + 9, sizeof(name) - 9, 0);
     uint16_t port;
     assert_int_equal(rte_eth_dev_get_port_by_name(name, &port), 0);
-    struct rte_mbuf *first = NULL;
+    struct rte_mbuf *first = nullptr;
     for (uint32_t i = 0; i < segments; i++) {
         struct rte_mbuf *buffer = rte_pktmbuf_alloc(pool_find(0));
         assert_non_null(buffer);
         char *room = rte_pktmbuf_append(buffer, (uint16_t)bytes);
         assert_non_null(room);
         memcpy(room, packet, bytes);
-        if (first == NULL) {
+        if (first == nullptr) {
             first = buffer;
         } else {
             assert_int_equal(rte_pktmbuf_chain(first, buffer), 0);
@@ -330,5 +330,5 @@ int main(void)
         cmocka_unit_test(ring_that_exceeds_the_memory_is_refused_with_a_reason),
         cmocka_unit_test(two_threads_lose_no_buffer),
     };
-    return cmocka_run_group_tests(tests, NULL, eal_teardown);
+    return cmocka_run_group_tests(tests, nullptr, eal_teardown);
 }

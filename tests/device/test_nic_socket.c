@@ -485,5 +485,5 @@ int main(void)
         cmocka_unit_test(port_recovers_from_an_overflow),
         cmocka_unit_test(two_threads_send_to_each_other),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -244,7 +244,7 @@ static void slow_port_keeps_a_short_queue_until_its_backlog_ends(void **state)
 static void second_port_on_the_address_is_refused(void **state)
 {
     (void)state;
-    struct nic *second = NULL;
+    struct nic *second = nullptr;
     struct fault fault = {0};
     struct nic_socket_config same = config;
     same.bind = rig.port->self;
@@ -268,5 +268,5 @@ int main(void)
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(second_port_on_the_address_is_refused, set_up, tear_down),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

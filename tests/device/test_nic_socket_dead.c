@@ -81,7 +81,7 @@ static uint32_t descriptor_count(void)
     uint32_t count = 0;
     DIR *folder = opendir("/proc/self/fd");
     assert_non_null(folder);
-    while (readdir(folder) != NULL) {
+    while (readdir(folder) != nullptr) {
         count++;
     }
     (void)closedir(folder);
@@ -228,7 +228,7 @@ static void frames_that_never_leave_do_not_stop_the_port(void **state)
 int main(void)
 {
     const char *reason = segment_open(false);
-    if (reason != NULL) {
+    if (reason != nullptr) {
         (void)fprintf(stderr, "skipped: %s\n", reason);
         return SKIPPED;
     }
@@ -251,5 +251,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             port_without_a_free_descriptor_counts_its_drops_and_recovers, ports_open, ports_close),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

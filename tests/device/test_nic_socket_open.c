@@ -70,14 +70,14 @@ static int
 refusal_check(const struct nic_socket_config *config, const char *word, struct fault *fault)
 {
     struct mem mem;
-    struct nic *nic = NULL;
+    struct nic *nic = nullptr;
     *fault = (struct fault){0};
     if (mem_open(&mem, MEMORY_BYTES) != 0) {
         return -1;
     }
     int result = nic_socket_open(&nic, &mem, config, fault);
-    bool right = result < 0 && nic == NULL && mem.used_bytes == 0 &&
-                 fault->code == FAULT_ENVIRONMENT && strstr(fault->text, word) != NULL;
+    bool right = result < 0 && nic == nullptr && mem.used_bytes == 0 &&
+                 fault->code == FAULT_ENVIRONMENT && strstr(fault->text, word) != nullptr;
     if (result == 0) {
         nic_close(nic);
     }
@@ -125,7 +125,7 @@ static void address_of_another_machine_is_refused_with_a_remedy(void **state)
  * the line that failed. */
 static void child_run(int (*child)(void))
 {
-    (void)fflush(NULL);
+    (void)fflush(nullptr);
     pid_t pid = fork();
     assert_true(pid >= 0);
     if (pid == 0) {
@@ -144,11 +144,11 @@ static int privileged_port_child(void)
 {
     char first[16] = "1024";
     FILE *file = fopen("/proc/sys/net/ipv4/ip_unprivileged_port_start", "r");
-    if (file != NULL) {
+    if (file != nullptr) {
         (void)!fgets(first, sizeof(first), file);
         (void)fclose(file);
     }
-    if (strtol(first, NULL, 10) <= 9 ||
+    if (strtol(first, nullptr, 10) <= 9 ||
         (geteuid() == 0 && setresuid(UID_NOBODY, UID_NOBODY, UID_NOBODY) != 0)) {
         printf("every port is free to all here, or privilege cannot be given up\n");
         return CHILD_SKIPPED;
@@ -281,5 +281,5 @@ int main(void)
         cmocka_unit_test(privileged_port_is_refused_with_a_remedy),
         cmocka_unit_test(small_mtu_lowers_the_frame_limit),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

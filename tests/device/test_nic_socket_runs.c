@@ -114,7 +114,7 @@ static int tear_down(void **state)
 
 static void ports_reopen(struct nic_accept accept)
 {
-    (void)tear_down(NULL);
+    (void)tear_down(nullptr);
     ports_open(accept);
 }
 
@@ -433,8 +433,8 @@ static void capture_sees_each_frame_of_a_run_once(void **state)
         assert_int_equal(deliver(sends, 8), is_refused ? 0 : 7);
         assert_int_equal(sent.counters.packets, 8);
         assert_int_equal(received.counters.packets, 8);
-        nics[SENDER]->capture = NULL;
-        nics[JOINED]->capture = NULL;
+        nics[SENDER]->capture = nullptr;
+        nics[JOINED]->capture = nullptr;
     }
 }
 
@@ -504,10 +504,10 @@ static void pause_outlasts_many_other_destinations(void **state)
 
 int main(void)
 {
-    (void)set_up(NULL);
+    (void)set_up(nullptr);
     int on = 1;
     bool has_gro = setsockopt(nic_wait_fd(nics[SENDER]), SOL_UDP, UDP_GRO, &on, sizeof on) == 0;
-    (void)tear_down(NULL);
+    (void)tear_down(nullptr);
     if (!has_gro) {
         printf("the kernel lacks UDP_GRO\n");
         return SKIPPED;
@@ -541,5 +541,5 @@ int main(void)
         cmocka_unit_test(loss_of_every_tenth_run_does_not_pause_joining),
         cmocka_unit_test(pause_outlasts_many_other_destinations),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -134,7 +134,7 @@ int patient_poll(struct pollfd *wanted, nfds_t count, int timeout_ms)
 {
     const struct timespec timeout = {.tv_nsec = timeout_ms * (long)NS_PER_MS};
     bool is_endless = timeout_ms < 0 || timeout.tv_nsec == PORT_ABSENT_NS;
-    return ppoll(wanted, count, is_endless ? NULL : &timeout, NULL);
+    return ppoll(wanted, count, is_endless ? nullptr : &timeout, nullptr);
 }
 
 /* ---- Its users ---- */
@@ -177,14 +177,14 @@ static int close_users(void **state)
 static void start_threads(void *(*run)(void *))
 {
     for (uint32_t i = 0; i < f.user_count; i++) {
-        assert_int_equal(pthread_create(&f.users[i].thread, NULL, run, &f.users[i]), 0);
+        assert_int_equal(pthread_create(&f.users[i].thread, nullptr, run, &f.users[i]), 0);
     }
 }
 
 static void join_threads(void)
 {
     for (uint32_t i = 0; i < f.user_count; i++) {
-        assert_int_equal(pthread_join(f.users[i].thread, NULL), 0);
+        assert_int_equal(pthread_join(f.users[i].thread, nullptr), 0);
     }
 }
 
@@ -204,7 +204,7 @@ static void receive(struct user *user, enum style style)
 {
     const uint64_t before = user->nic->counters.rx_frames;
     for (; user->nic->counters.rx_frames == before; user->wait_count++) {
-        ASSERT(style != SLEEPING || thole_wait(user->client, NULL, 0, UINT64_MAX) == 0);
+        ASSERT(style != SLEEPING || thole_wait(user->client, nullptr, 0, UINT64_MAX) == 0);
         ASSERT(style != EVENT_LOOP || is_readable(user, -1));
         (void)thole_poll(user->client, 0);
     }
@@ -243,7 +243,7 @@ static void *sleep_for_one_frame(void *user)
 {
     receive(user, SLEEPING);
     ASSERT(sem_post(&f.done) == 0);
-    return NULL;
+    return nullptr;
 }
 
 static void a_packet_wakes_one_of_many_threads(void **state)
@@ -351,7 +351,7 @@ static void *come_and_go(void *context)
         open_user(user);
         close_user(&old);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void no_frame_is_missed_while_clients_change_their_ways(void **state)
@@ -369,7 +369,7 @@ static void *serve(void *context)
         ASSERT(thole_serve(user->client, -1) == -EINTR);
         ASSERT(sem_post(&f.done) == 0);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void no_wake_is_lost_among_frames(void **state)
@@ -404,8 +404,8 @@ int main(void)
     const struct CMUnitTest with_descriptor[] = {
         cmocka_unit_test_teardown(the_only_busy_client_waits_for_the_device_itself, close_users),
     };
-    int failures = cmocka_run_group_tests(any_device, NULL, NULL);
+    int failures = cmocka_run_group_tests(any_device, nullptr, nullptr);
     has_descriptor = true;
-    failures += cmocka_run_group_tests(any_device, NULL, NULL);
-    return failures + cmocka_run_group_tests(with_descriptor, NULL, NULL);
+    failures += cmocka_run_group_tests(any_device, nullptr, nullptr);
+    return failures + cmocka_run_group_tests(with_descriptor, nullptr, nullptr);
 }

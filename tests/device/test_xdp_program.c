@@ -69,7 +69,7 @@ static int verdict(struct xdp_match match, struct packet packet)
     run.ctx_size_out = 0;
     run.data_in = input.bytes;
     run.data_size_in = input.count;
-    run.ctx_in = layout == SHORT_LINEAR_PART ? &context : NULL;
+    run.ctx_in = layout == SHORT_LINEAR_PART ? &context : nullptr;
     run.ctx_size_in = layout == SHORT_LINEAR_PART ? sizeof context : 0;
     int result = bpf_prog_test_run_opts(fd, &run);
     (void)close(fd);
@@ -183,5 +183,5 @@ int main(void)
         cmocka_unit_test(vlan_gets_only_packets_with_its_tag),
         cmocka_unit_test(shared_address_gets_only_whole_datagrams_to_its_ports),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -14,8 +14,8 @@ void checkpoint_allocate(struct checkpoint *checkpoint, uint64_t bytes)
     checkpoint->bytes = (bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
     checkpoint->base = aligned_alloc(PAGE_BYTES, checkpoint->bytes);
     checkpoint->saved = aligned_alloc(PAGE_BYTES, checkpoint->bytes);
-    ASSERT(checkpoint->base != NULL);
-    ASSERT(checkpoint->saved != NULL);
+    ASSERT(checkpoint->base != nullptr);
+    ASSERT(checkpoint->saved != nullptr);
     memset(checkpoint->base, 0, checkpoint->bytes);
 }
 

@@ -27,8 +27,8 @@ static uint64_t returns;
 
 void checkpoint_allocate(struct checkpoint *checkpoint, uint64_t bytes)
 {
-    if (arena == NULL) {
-        void *map = mmap(NULL, 2ull * SAVED_BYTES_MAX, PROT_READ | PROT_WRITE,
+    if (arena == nullptr) {
+        void *map = mmap(nullptr, 2ull * SAVED_BYTES_MAX, PROT_READ | PROT_WRITE,
                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
         ASSERT(map != MAP_FAILED);
         arena = map;

@@ -94,7 +94,7 @@ static void read_whole(struct backup_writer *writer, struct block_output *again,
     backup_close(&reader);
     if (fault.code != 0) {
         ASSERT(fault.code == FAULT_FAILED);
-        ASSERT(strstr(fault.text, "damaged at byte ") != NULL);
+        ASSERT(strstr(fault.text, "damaged at byte ") != nullptr);
         return;
     }
     if (writer->awaits_state) {
@@ -133,7 +133,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct fault fault = {0};
     if (backup_open(&reader, path, &fault) != 0) {
         ASSERT(fault.code == FAULT_FAILED || fault.code == FAULT_ENVIRONMENT);
-        ASSERT(strstr(fault.text, path) != NULL);
+        ASSERT(strstr(fault.text, path) != nullptr);
         ASSERT(reader.fd < 0);
         return 0;
     }

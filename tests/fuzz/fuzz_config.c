@@ -27,11 +27,11 @@ static void check_config(const struct config *config)
         ASSERT(node->id <= NODE_ID_MAX);
         ASSERT(i == 0 || config->nodes[i - 1].id < node->id);
         ASSERT((node->address.port != 0) == (node->host[0] == '\0'));
-        ASSERT(memchr(node->host, '\0', sizeof node->host) != NULL);
+        ASSERT(memchr(node->host, '\0', sizeof node->host) != nullptr);
         ASSERT(node->host[0] == '\0' || node->port != 0);
-        ASSERT(memchr(node->data, '\0', sizeof node->data) != NULL);
+        ASSERT(memchr(node->data, '\0', sizeof node->data) != nullptr);
         ASSERT(node->spec[0] != '\0');
-        ASSERT(memchr(node->spec, '\0', sizeof node->spec) != NULL);
+        ASSERT(memchr(node->spec, '\0', sizeof node->spec) != nullptr);
     }
 }
 
@@ -40,7 +40,7 @@ struct written {
     uint32_t bytes;
 };
 
-/* Write all keys of a node, or with NULL those of all other sections. */
+/* Write all keys of a node, or with nullptr those of all other sections. */
 static void
 write_keys(const struct config *config, const struct config_node *node, struct written *written)
 {
@@ -49,7 +49,7 @@ write_keys(const struct config *config, const struct config_node *node, struct w
     for (enum config_key key = 0; key < CONFIG_KEY_COUNT; key++) {
         bool of_node = strcmp(config_key_section(key), "node") == 0;
         bool is_path = config_key_is_path(key) && (key != CONFIG_KEY_KEYS || !config->has_keys_off);
-        if (of_node != (node != NULL) || is_path) {
+        if (of_node != (node != nullptr) || is_path) {
             continue; /* A path may need quotes. */
         }
         const char *name = config_key_name(key);
@@ -62,7 +62,7 @@ write_keys(const struct config *config, const struct config_node *node, struct w
         int bytes = strcmp(section, config_key_section(key)) == 0
                         ? snprintf(at, room, "%s = %s\n", name, value)
                         : snprintf(at, room, "[%s %.0u]\n%s = %s\n", config_key_section(key),
-                                   node != NULL ? node->id : 0u, name, value);
+                                   node != nullptr ? node->id : 0u, name, value);
         ASSERT((uint32_t)bytes < room);
         written->bytes += (uint32_t)bytes;
         section = config_key_section(key);
@@ -72,7 +72,7 @@ write_keys(const struct config *config, const struct config_node *node, struct w
 static void write_all(const struct config *config, struct written *written)
 {
     written->bytes = 0;
-    write_keys(config, NULL, written);
+    write_keys(config, nullptr, written);
     for (uint32_t i = 0; i < config->node_count; i++) {
         write_keys(config, &config->nodes[i], written);
     }

@@ -66,7 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     struct nic_frame received = node->accepted;
     uint8_t *exact = malloc(received.bytes); /* So the sanitizer finds a read past the end. */
-    ASSERT(exact != NULL);
+    ASSERT(exact != nullptr);
     received.data = memcpy(exact, received.data, received.bytes);
     struct wire_self self = {.cluster = SEAL_WORLD_CLUSTER, .incarnation = 7, .peers = 0xa};
     self.node = (data[0] & 0x80) != 0 ? 0 : 2;

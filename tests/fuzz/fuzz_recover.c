@@ -228,7 +228,7 @@ static void open_and_recover(const struct recovery *found, bool twice)
     bool healthy = found->kind == RECOVER_CLEAN || found->kind == RECOVER_TORN;
     uint64_t writes = image->model.write_count;
     bool ours = found->cluster == CLUSTER && found->node == 1;
-    int result = wal_open(wal, WAL_WHOLE, NULL, &opened, &fault);
+    int result = wal_open(wal, WAL_WHOLE, nullptr, &opened, &fault);
     ASSERT((result == 0) == (healthy && ours));
     if (result != 0) {
         ASSERT(image->model.write_count == writes);
@@ -260,7 +260,7 @@ static void walk_all(void)
         return;
     }
     const char *wrong = walk_check(&image->model.disk, &found, recover_buffer);
-    ASSERT(wrong == NULL);
+    ASSERT(wrong == nullptr);
 }
 
 /* Recover the disk without expecting a certain node, and sum the length of its records. */
@@ -280,7 +280,7 @@ static int recover_image(struct recovery *found, uint64_t *bytes)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    if (image == NULL) {
+    if (image == nullptr) {
         image_create();
     }
     checkpoint_restore(&checkpoint);

@@ -569,7 +569,7 @@ static void operation_disk(void)
     } else if (choice >= 0xf0) {
         disk->automatic = (choice & 1) != 0;
     } else if (!disk->automatic && disk->flight_count > 0) {
-        disk_model_complete(disk, (uint32_t)choice % disk->flight_count, NULL, 0);
+        disk_model_complete(disk, (uint32_t)choice % disk->flight_count, nullptr, 0);
     }
     fuzz_world_poll(program.world);
 }

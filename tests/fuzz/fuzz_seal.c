@@ -214,7 +214,7 @@ static void run_step(const uint8_t *bytes, size_t left)
         invent(host, bytes, left);
     } else if (step == WAIT) {
         world.now_ns += 1ull << bytes[2] % 41;
-        ASSERT(seal_host_receive(host, NULL) == 0);
+        ASSERT(seal_host_receive(host, nullptr) == 0);
     } else if (step == RESTART) {
         host->sodium.has_aes &= (bytes[2] & 1) == 0;
         host->sodium.bulk = (bytes[2] & 4) == 0 ? host->sodium.bulk : (struct bulk_aes){};

@@ -43,10 +43,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     /* Allocated with its exact length, so that the sanitizer finds a read past the end. */
     uint32_t bytes = (uint32_t)size - 1;
     uint8_t *copy = malloc(bytes + 1);
-    ASSERT(copy != NULL);
+    ASSERT(copy != nullptr);
     memcpy(copy, data + 1, bytes);
     uint8_t *exact = realloc(copy, bytes == 0 ? 1 : bytes);
-    ASSERT(exact != NULL);
+    ASSERT(exact != nullptr);
     enum wire_reason reason = wire_decode(&self, exact, bytes, &frame, &counters);
     ASSERT(((const uint64_t *)(const void *)&counters)[reason] == 1);
     if (reason == WIRE_DROP_ok) {

@@ -149,10 +149,10 @@ static void check_frame(struct fuzz_world *world, const struct nic_send *send)
         wire_decode(&receiver, bytes, send->head_bytes + send->body_bytes, &frame, &counters);
     ASSERT(reason == WIRE_DROP_ok);
     ASSERT(node != FUZZ_SELF);
-    frame.payload = NULL;
+    frame.payload = nullptr;
     ASSERT(frame.header.kind < FUZZ_KINDS_MAX);
     world->sent[node][frame.header.kind] = frame;
-    if (world->cluster_nic != NULL) {
+    if (world->cluster_nic != nullptr) {
         return;
     }
     if (addressee != node) {
@@ -172,13 +172,13 @@ static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t
     for (uint32_t i = 0; i < count; i++) {
         check_frame(world, &sends[i]);
     }
-    return world->cluster_nic != NULL ? nic_tx_burst(world->cluster_nic, sends, count) : count;
+    return world->cluster_nic != nullptr ? nic_tx_burst(world->cluster_nic, sends, count) : count;
 }
 
 static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
 {
     struct fuzz_world *world = (struct fuzz_world *)(void *)nic;
-    if (world->cluster_nic != NULL) {
+    if (world->cluster_nic != nullptr) {
         return nic_rx_burst(world->cluster_nic, frames, frames_max);
     }
     uint32_t count = world->frame_count < frames_max ? world->frame_count : frames_max;
@@ -193,7 +193,7 @@ static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t fra
 static void rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
 {
     struct fuzz_world *world = (struct fuzz_world *)(void *)nic;
-    if (world->cluster_nic != NULL) {
+    if (world->cluster_nic != nullptr) {
         nic_rx_release(world->cluster_nic, frames, count);
         return;
     }
@@ -280,7 +280,7 @@ static void cluster_step(struct cluster *cluster, uint32_t steps)
         cluster->now_ns += FUZZ_MS;
         cluster->peers_ns = cluster->frozen ? cluster->peers_ns : cluster->now_ns;
         for (uint8_t node = 1; node <= FUZZ_NODES; node++) {
-            if (cluster->replicas[node] != NULL) {
+            if (cluster->replicas[node] != nullptr) {
                 (void)replica_poll(cluster->replicas[node],
                                    node == FUZZ_SELF ? cluster->now_ns : cluster->peers_ns);
             }
@@ -291,7 +291,7 @@ static void cluster_step(struct cluster *cluster, uint32_t steps)
 static struct replica_status status_of(const struct cluster *cluster, uint8_t node)
 {
     struct replica_status status = {0};
-    if (cluster->replicas[node] != NULL) {
+    if (cluster->replicas[node] != nullptr) {
         replica_status(cluster->replicas[node], &status);
     }
     return status;
@@ -535,7 +535,7 @@ static void world_create(enum fuzz_stage number)
     }
     cluster_run(&cluster, number);
     world_note_state(&cluster);
-    cluster.world->cluster_nic = NULL;
+    cluster.world->cluster_nic = nullptr;
     checkpoint_save(&checkpoints[number]);
     mem_close(&cluster.disks);
     mem_close(&cluster.mems[1]);
@@ -597,7 +597,7 @@ bool fuzz_world_deliver(struct fuzz_world *world,
         return false;
     }
     uint8_t *copy = malloc(bytes == 0 ? 1 : bytes);
-    ASSERT(copy != NULL);
+    ASSERT(copy != nullptr);
     memcpy(copy, data, bytes);
     replies_allow(world, from, data, bytes);
     world->queries_allowed[bytes > FROM_AT ? data[FROM_AT] : 0]++;

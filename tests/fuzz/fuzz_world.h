@@ -53,8 +53,9 @@ struct fuzz_frame {
 };
 
 struct fuzz_world {
-    struct nic nic;          /* First member: the replica sees only this part. */
-    struct nic *cluster_nic; /* Port in the cluster's network while the cluster runs, then NULL. */
+    struct nic nic; /* First member: the replica sees only this part. */
+    struct nic
+        *cluster_nic; /* Port in the cluster's network while the cluster runs, then nullptr. */
     struct disk_model disk;
     struct mem mem;
     struct replica *replica;

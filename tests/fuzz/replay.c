@@ -72,7 +72,7 @@ static void replay_input(size_t size)
         memcpy(mutated, input, size);
         size_t bytes = size;
         unsigned int seed = (unsigned int)prng_next(&prng);
-        if (LLVMFuzzerCustomMutator != NULL) {
+        if (LLVMFuzzerCustomMutator != nullptr) {
             bytes = LLVMFuzzerCustomMutator(mutated, bytes, sizeof mutated, seed);
         } else {
             bytes = LLVMFuzzerMutate(mutated, bytes, sizeof mutated);
@@ -85,17 +85,17 @@ static void replay_input(size_t size)
 static bool replay_line(const char *line)
 {
     const char *digits = strchr(line, ':');
-    if (digits == NULL) {
+    if (digits == nullptr) {
         return false;
     }
     digits++;
     size_t size = strspn(digits, "0123456789abcdef") / 2;
-    if (size > sizeof input || strchr("\r\n", digits[2 * size]) == NULL) {
+    if (size > sizeof input || strchr("\r\n", digits[2 * size]) == nullptr) {
         return false;
     }
     for (size_t i = 0; i < size; i++) {
         char pair[] = {digits[2 * i], digits[2 * i + 1], '\0'};
-        input[i] = (uint8_t)strtoul(pair, NULL, 16);
+        input[i] = (uint8_t)strtoul(pair, nullptr, 16);
     }
     replay_input(size);
     return true;
@@ -104,7 +104,7 @@ static bool replay_line(const char *line)
 static bool replay_corpus(FILE *file, const char *path)
 {
     static char line[NAME_MAX + 2 * INPUT_BYTES_MAX + sizeof ":\r\n"];
-    for (uint32_t number = 1; fgets(line, sizeof line, file) != NULL; number++) {
+    for (uint32_t number = 1; fgets(line, sizeof line, file) != nullptr; number++) {
         if (!replay_line(line)) {
             fprintf(stderr, "%s:%u: expected NAME:HEX with at most %u bytes\n", path, number,
                     INPUT_BYTES_MAX);
@@ -117,13 +117,13 @@ static bool replay_corpus(FILE *file, const char *path)
 static bool replay_file(const char *path)
 {
     FILE *file = fopen(path, "re");
-    if (file == NULL) {
+    if (file == nullptr) {
         perror(path);
         return false;
     }
     const char *ending = strrchr(path, '.');
     bool complete = true;
-    if (ending != NULL && strcmp(ending, ".txt") == 0) {
+    if (ending != nullptr && strcmp(ending, ".txt") == 0) {
         complete = replay_corpus(file, path);
     } else {
         replay_input(fread(input, 1, sizeof input, file));
@@ -142,7 +142,7 @@ int main(int argc, char **argv)
     bool complete = true;
     int first = 1;
     for (; first + 1 < argc && strncmp(argv[first], "--", 2) == 0; first += 2) {
-        uint64_t value = strtoull(argv[first + 1], NULL, 10);
+        uint64_t value = strtoull(argv[first + 1], nullptr, 10);
         if (strcmp(argv[first], "--rounds") == 0) {
             rounds = value;
         } else if (strcmp(argv[first], "--seed") == 0) {
@@ -153,7 +153,7 @@ int main(int argc, char **argv)
         }
     }
     prng_init(&prng, seed);
-    if (LLVMFuzzerInitialize != NULL) {
+    if (LLVMFuzzerInitialize != nullptr) {
         (void)LLVMFuzzerInitialize(&argc, &argv);
     }
     for (int i = first; i < argc; i++) {

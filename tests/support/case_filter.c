@@ -9,7 +9,7 @@
 __attribute__((constructor)) static void filter_cases(void)
 {
     const char *name = getenv("THOLE_CASE");
-    if (name != NULL) {
+    if (name != nullptr) {
         cmocka_set_test_filter(name);
     }
 }

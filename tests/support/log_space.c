@@ -144,7 +144,7 @@ lose_isolated(void *context, struct nic_address from, struct nic_address to, con
 void isolate(struct world *w, uint32_t node)
 {
     isolated = node;
-    w->net.lose = node < WORLD_NODES ? lose_isolated : NULL;
+    w->net.lose = node < WORLD_NODES ? lose_isolated : nullptr;
     w->net.context = w;
 }
 

@@ -11,7 +11,7 @@ static struct loop_port *port_of(const struct loop_net *net, struct nic_address 
             return (struct loop_port *)(uintptr_t)&net->ports[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void shuffle(struct loop_port *port)
@@ -65,7 +65,7 @@ static void put(struct loop_port *to, const struct nic *from, const struct nic_s
     frame->bytes = send->head_bytes + send->body_bytes;
     frame->from = from->self;
     struct loop_net *net = to->net;
-    if (net->lose == NULL || !net->lose(net->context, from->self, send->to, frame->data)) {
+    if (net->lose == nullptr || !net->lose(net->context, from->self, send->to, frame->data)) {
         to->head++;
     }
 }
@@ -75,7 +75,7 @@ static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t
     struct loop_net *net = ((struct loop_port *)(void *)nic)->net;
     for (uint32_t i = 0; i < count; i++) {
         struct loop_port *to = port_of(net, sends[i].to);
-        if (to == NULL || to->head - to->tail >= LOOP_FRAMES_MAX - RX_BURST_MAX) {
+        if (to == nullptr || to->head - to->tail >= LOOP_FRAMES_MAX - RX_BURST_MAX) {
             nic->counters.tx_dropped++;
             continue;
         }
@@ -111,7 +111,7 @@ void loop_net_open(struct loop_net *net, uint32_t port_count, uint32_t frame_byt
         struct loop_port *port = &net->ports[i];
         port->net = net;
         port->frames = calloc(LOOP_FRAMES_MAX, sizeof *port->frames);
-        ASSERT(port->frames != NULL);
+        ASSERT(port->frames != nullptr);
         port->nic = (struct nic){.ops = &ops,
                                  .self = {.ip = IP_V4(0x0a000001u + i), .port = 7000},
                                  .frame_bytes_max = frame_bytes_max};

@@ -31,7 +31,7 @@ struct loop_port {
 struct loop_net {
     uint32_t port_count;
     struct loop_port ports[LOOP_PORTS_MAX];
-    /* Returns true to drop the frame. NULL: no frame is dropped. */
+    /* Returns true to drop the frame. nullptr: no frame is dropped. */
     bool (*lose)(void *context,
                  struct nic_address from,
                  struct nic_address to,

@@ -315,7 +315,7 @@ static void client_receive(struct world *w)
         } else if (frame.header.kind == WIRE_PATH_REPLY) {
             w->path_reply = frame.path_reply;
         } else if (frame.header.kind == WIRE_STATS_REPLY) {
-            report_receive(&w->report, &frame, NULL);
+            report_receive(&w->report, &frame, nullptr);
         } else {
             assert_int_equal(frame.header.kind, WIRE_READ_REPLY);
             w->read_reply = frame.read_reply;

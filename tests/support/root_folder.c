@@ -19,8 +19,8 @@ int root_folder_make(void **state)
     (void)state;
     const char *temporary = getenv("TMPDIR");
     (void)snprintf(root_folder, sizeof(root_folder), "%s/thole-root-XXXXXX",
-                   temporary == NULL ? "/tmp" : temporary);
-    return mkdtemp(root_folder) == NULL ? -1 : 0;
+                   temporary == nullptr ? "/tmp" : temporary);
+    return mkdtemp(root_folder) == nullptr ? -1 : 0;
 }
 
 static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
@@ -41,7 +41,7 @@ int root_folder_remove(void **state)
 static void full_path(const char *path, char full[2 * ROOT_FOLDER_BYTES])
 {
     (void)snprintf(full, 2 * ROOT_FOLDER_BYTES, "%s%s", root_folder, path);
-    for (char *slash = strchr(full + strlen(root_folder) + 1, '/'); slash != NULL;
+    for (char *slash = strchr(full + strlen(root_folder) + 1, '/'); slash != nullptr;
          slash = strchr(slash + 1, '/')) {
         *slash = '\0';
         assert_true(mkdir(full, 0700) == 0 || errno == EEXIST);

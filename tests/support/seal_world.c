@@ -66,7 +66,7 @@ struct seal_key seal_world_key(enum nic_role role)
 
 void seal_host_restart(struct seal_host *host)
 {
-    if (host->layer != NULL) {
+    if (host->layer != nullptr) {
         (void)seal_unwrap(host->layer);
     }
     struct fault fault;
@@ -133,7 +133,8 @@ void seal_host_send(struct seal_host *host, const struct datagram *datagram)
     uint32_t head_bytes = datagram->bytes - datagram->body_bytes;
     struct nic_send send = {.to = datagram->to,
                             .head = datagram->data,
-                            .body = datagram->body_bytes > 0 ? datagram->data + head_bytes : NULL,
+                            .body =
+                                datagram->body_bytes > 0 ? datagram->data + head_bytes : nullptr,
                             .head_bytes = head_bytes,
                             .body_bytes = datagram->body_bytes};
     (void)nic_tx_burst(host->layer, &send, 1);
@@ -142,7 +143,7 @@ void seal_host_send(struct seal_host *host, const struct datagram *datagram)
 uint32_t seal_host_receive(struct seal_host *host, const struct datagram *datagram)
 {
     struct nic_frame frames[RX_BURST_MAX];
-    if (datagram != NULL) {
+    if (datagram != nullptr) {
         host->inbox = datagram;
         host->inbox_count = 1;
     }

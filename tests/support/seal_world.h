@@ -64,8 +64,8 @@ void seal_world_frame(struct seal_host *from,
 
 void seal_host_send(struct seal_host *host, const struct datagram *datagram);
 
-/* Poll the layer once, while its port has this datagram or (NULL) none. Returns the frames that the
- * layer accepted. */
+/* Poll the layer once, while its port has this datagram or (nullptr) none. Returns the frames that
+ * the layer accepted. */
 uint32_t seal_host_receive(struct seal_host *host, const struct datagram *datagram);
 
 /* Take the oldest frame from the network. It stays valid for SEAL_WORLD_FRAMES further ones. */

@@ -32,7 +32,7 @@ void cluster_init(struct cluster *c, uint8_t node_count, raft_set voters)
         c->first.learners |= set_of(id) & ~voters;
         node->store = 100u + id;
         node->raft = aligned_alloc(64, raft_size_bytes());
-        check(c, node->raft != NULL, id, "there is memory for a core");
+        check(c, node->raft != nullptr, id, "there is memory for a core");
     }
 }
 
@@ -56,7 +56,7 @@ static bool cluster_same(const struct raft_configuration *a, const struct raft_c
 
 static uint32_t cluster_intern(struct cluster *c, const struct raft_configuration *configuration)
 {
-    if (configuration == NULL) {
+    if (configuration == nullptr) {
         return 0;
     }
     for (uint32_t i = 0; i < c->configuration_count; i++) {
@@ -354,7 +354,7 @@ static void cluster_create_entry(struct cluster *c, uint8_t id, const struct raf
 {
     bool is_noop = effect->create.what == RAFT_CREATE_NOOP;
 
-    (void)!cluster_feed_proposal(c, id, is_noop ? NULL : &effect->create.configuration);
+    (void)!cluster_feed_proposal(c, id, is_noop ? nullptr : &effect->create.configuration);
 }
 
 static void cluster_effect(struct cluster *c, uint8_t id, const struct raft_effect *effect)
@@ -362,7 +362,7 @@ static void cluster_effect(struct cluster *c, uint8_t id, const struct raft_effe
     struct cluster_node *node = &c->nodes[id];
     struct cluster_packet packet = {.from = id};
 
-    if (c->on_effect != NULL) {
+    if (c->on_effect != nullptr) {
         c->on_effect(c, id, effect);
     }
     switch (effect->kind) {

@@ -96,7 +96,7 @@ struct cluster {
     uint64_t committed_index;
     void (*on_effect)(struct cluster *c,
                       uint8_t id,
-                      const struct raft_effect *effect); /* Or NULL. */
+                      const struct raft_effect *effect); /* Or nullptr. */
 };
 
 /* Begin with empty disks; no node runs. Nodes that are not `voters` are learners. */

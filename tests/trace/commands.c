@@ -167,8 +167,8 @@ static void run_nodes(void)
     }
     cluster_fini(&cluster);
     cluster.node_count = (uint8_t)count;
-    cluster_init(&cluster, (uint8_t)count, voters != NULL ? node_list(voters) : all_nodes());
-    if (option("outgoing") != NULL) {
+    cluster_init(&cluster, (uint8_t)count, voters != nullptr ? node_list(voters) : all_nodes());
+    if (option("outgoing") != nullptr) {
         cluster.first.outgoing = node_list(option("outgoing"));
         cluster.first.learners &= ~cluster.first.outgoing;
     }
@@ -185,12 +185,12 @@ static void run_log(void)
     uint32_t count = 0;
 
     for (uint32_t i = 2; i < word_count; i++) {
-        if (strchr(words[i], '=') == NULL) {
+        if (strchr(words[i], '=') == nullptr) {
             terms[count++] = word_number(i);
         }
     }
     cluster_set_log(&cluster, word_node(1), terms, count);
-    if (option("term") != NULL) {
+    if (option("term") != nullptr) {
         cluster.nodes[word_node(1)].disk.hard.term = number(option("term"));
     }
 }
@@ -206,7 +206,7 @@ static void run_start(void)
     const struct raft_configuration shared = cluster.first;
     const char *voters = option("voters");
 
-    if (voters != NULL) {
+    if (voters != nullptr) {
         cluster.first = (struct raft_configuration){.voters = node_list(voters)};
         for (raft_set rest = cluster.first.voters; rest != 0; rest &= rest - 1) {
             cluster.first.members[cluster.first.member_count++].id = set_first(rest);
@@ -224,7 +224,7 @@ static void run_crash(void)
     const char *written = option("written");
 
     cluster_crash(&cluster, id,
-                  written != NULL ? number(written) : cluster.nodes[id].disk.durable_index,
+                  written != nullptr ? number(written) : cluster.nodes[id].disk.durable_index,
                   flag("state"), flag("cut"));
 }
 
@@ -254,7 +254,7 @@ static void run_disk(void)
     if (flag("state")) {
         cluster_state_durable(&cluster, id);
     }
-    if (option("log") != NULL) {
+    if (option("log") != nullptr) {
         cluster_log_durable(&cluster, id, cluster.nodes[id].disk.epoch, number(option("log")));
     }
     if (flag("cut")) {
@@ -266,9 +266,9 @@ static bool packet_chosen(const struct cluster_packet *packet)
 {
     const char *kind = option("kind");
 
-    return (option("from") == NULL || set_has(node_list(option("from")), packet->from)) &&
-           (option("to") == NULL || set_has(node_list(option("to")), packet->to)) &&
-           (kind == NULL || strcmp(kind, packet_kind(packet)) == 0);
+    return (option("from") == nullptr || set_has(node_list(option("from")), packet->from)) &&
+           (option("to") == nullptr || set_has(node_list(option("to")), packet->to)) &&
+           (kind == nullptr || strcmp(kind, packet_kind(packet)) == 0);
 }
 
 static void deliver(uint32_t at)
@@ -288,7 +288,7 @@ static void deliver(uint32_t at)
 static void run_network(void)
 {
     uint32_t left = cluster.packet_count;
-    uint64_t count = option("count") != NULL ? number(option("count")) : UINT64_MAX;
+    uint64_t count = option("count") != nullptr ? number(option("count")) : UINT64_MAX;
     bool drop = strcmp(words[0], "drop") == 0;
     bool twice = strcmp(words[0], "double") == 0;
 
@@ -382,10 +382,10 @@ static void run_pass(void)
 
 static void run_propose(void)
 {
-    uint64_t count = option("count") != NULL ? number(option("count")) : 1;
+    uint64_t count = option("count") != nullptr ? number(option("count")) : 1;
 
     for (uint64_t i = 0; i < count; i++) {
-        enum raft_result result = cluster_propose(&cluster, word_node(1), NULL);
+        enum raft_result result = cluster_propose(&cluster, word_node(1), nullptr);
         if (result != RAFT_ACCEPTED) {
             trace_print("%s\n", result_names[result]);
         }
@@ -397,11 +397,11 @@ static void run_configure(void)
     uint8_t id = word_node(1);
     struct raft_configuration changed = *raft_configuration(cluster.nodes[id].raft);
 
-    if (option("voters") == NULL) {
+    if (option("voters") == nullptr) {
         trace_stop("configure", "needs voters=");
     }
     changed.voters = node_list(option("voters"));
-    changed.outgoing = option("outgoing") != NULL ? node_list(option("outgoing")) : 0;
+    changed.outgoing = option("outgoing") != nullptr ? node_list(option("outgoing")) : 0;
     changed.learners = all_nodes() & ~(changed.voters | changed.outgoing);
     trace_print("%s\n", result_names[cluster_propose(&cluster, id, &changed)]);
 }

@@ -54,7 +54,7 @@ void run_change(void)
     struct raft_change change = {.kind = word_change(2), .node = word_node(3)};
     struct raft_configuration next;
 
-    change.old = option("old") != NULL ? (uint8_t)number(option("old")) : RAFT_NO_NODE;
+    change.old = option("old") != nullptr ? (uint8_t)number(option("old")) : RAFT_NO_NODE;
     if (change.kind == RAFT_ADD && !flag("unnamed")) {
         change.store = cluster.nodes[change.node].store;
     }

@@ -61,16 +61,16 @@ __attribute__((format(printf, 1, 2))) static void result_print(const char *forma
     va_end(arguments);
 }
 
-/* One line of the script without its end; NULL after the last. */
+/* One line of the script without its end; nullptr after the last. */
 static char *next_line(char **at)
 {
     char *line = *at;
 
     if (*line == '\0') {
-        return NULL;
+        return nullptr;
     }
     char *end = strchr(line, '\n');
-    if (end == NULL) {
+    if (end == nullptr) {
         trace_stop("a line does not end", line);
     }
     *end = '\0';
@@ -85,7 +85,7 @@ static void run_script(void)
     char *at = script.bytes;
 
     result.used = 0;
-    for (char *line = next_line(&at); line != NULL; line = next_line(&at)) {
+    for (char *line = next_line(&at); line != nullptr; line = next_line(&at)) {
         result_print("%s\n", line);
         if (line[0] == '#' || line[0] == '\0') {
             continue;
@@ -97,7 +97,7 @@ static void run_script(void)
         /* Skip the old output. A new script has none. */
         char *peek = at;
         if (strncmp(peek, "----\n", 5) == 0) {
-            for (line = next_line(&at); line != NULL && line[0] != '\0'; line = next_line(&at)) {
+            for (line = next_line(&at); line != nullptr && line[0] != '\0'; line = next_line(&at)) {
             }
         } else if (*peek == '\n') {
             (void)next_line(&at);
@@ -111,7 +111,7 @@ static void read_script(void)
 {
     FILE *file = fopen(file_name, "r");
 
-    if (file == NULL) {
+    if (file == nullptr) {
         trace_stop("cannot be opened", "check the path");
     }
     script.used = fread(script.bytes, 1, TEXT_BYTES_MAX - 1, file);
@@ -155,7 +155,7 @@ int main(int argc, char **argv)
             continue;
         }
         FILE *file = fopen(file_name, "w");
-        if (file == NULL || fwrite(result.bytes, 1, result.used, file) != result.used ||
+        if (file == nullptr || fwrite(result.bytes, 1, result.used, file) != result.used ||
             fclose(file) != 0) {
             trace_stop("cannot be written", "check the path");
         }

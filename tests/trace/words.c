@@ -16,7 +16,8 @@ void words_split(char *line)
     char *rest = line;
 
     word_count = 0;
-    for (char *word = strtok_r(rest, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
+    for (char *word = strtok_r(rest, " ", &rest); word != nullptr;
+         word = strtok_r(nullptr, " ", &rest)) {
         if (word_count == WORDS_MAX) {
             trace_stop("too many words", words[0]);
         }
@@ -33,7 +34,7 @@ const char *option(const char *key)
             return words[i] + key_bytes + 1;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool flag(const char *name)
@@ -79,10 +80,10 @@ raft_set node_list(const char *list)
 {
     raft_set set = 0;
 
-    for (const char *at = list; at != NULL && *at != '\0';) {
-        set |= set_of((uint8_t)strtoul(at, NULL, 10));
+    for (const char *at = list; at != nullptr && *at != '\0';) {
+        set |= set_of((uint8_t)strtoul(at, nullptr, 10));
         at = strchr(at, ',');
-        at = at == NULL ? NULL : at + 1;
+        at = at == nullptr ? nullptr : at + 1;
     }
     return set;
 }

@@ -13,7 +13,7 @@ extern uint32_t word_count;
 
 void words_split(char *line); /* Changes `line`. */
 
-const char *option(const char *key); /* The value of `key=` among the words, or NULL. */
+const char *option(const char *key); /* The value of `key=` among the words, or nullptr. */
 bool flag(const char *name);
 uint64_t number(const char *word);
 uint64_t word_number(uint32_t at);

@@ -124,7 +124,7 @@ static bool read_number(struct date *date)
     if (*rest == ':' || strncasecmp(word, "am", 2) == 0 || strncasecmp(word, "pm", 2) == 0) {
         return read_clock(date);
     }
-    if (*rest != '\0' && strchr("-/.", *rest) != NULL && isdigit((unsigned char)rest[1])) {
+    if (*rest != '\0' && strchr("-/.", *rest) != nullptr && isdigit((unsigned char)rest[1])) {
         return read_day(date, *rest, count >= 4);
     }
     if (count == 8 && !has_day_part(date)) {
@@ -255,7 +255,7 @@ static const char *resolve(const struct date *date, uint64_t now_ns, uint64_t *t
         return PAST_LIMIT;
     }
     *time_ns = (uint64_t)seconds * NS_PER_SEC + date->fraction_ns;
-    return NULL;
+    return nullptr;
 }
 
 /* Whether a text is a duration, but for the size of its first number. */
@@ -303,14 +303,14 @@ const char *date_parse(const char *text, uint64_t now_ns, uint64_t *time_ns)
                         .is_summer = -1,
                         .error = NO_DATE};
     uint64_t found_ns = 0;
-    const char *error = parse_distance(plain, now_ns, &found_ns) ? NULL
+    const char *error = parse_distance(plain, now_ns, &found_ns) ? nullptr
                         : read_parts(&date)                      ? resolve(&date, now_ns, &found_ns)
                                                                  : date.error;
-    if (error != NULL || found_ns > TIME_NS_MAX) {
-        return error != NULL ? error : PAST_LIMIT;
+    if (error != nullptr || found_ns > TIME_NS_MAX) {
+        return error != nullptr ? error : PAST_LIMIT;
     }
     *time_ns = found_ns != 0 ? found_ns : 1;
-    return NULL;
+    return nullptr;
 }
 
 const char *date_format(uint64_t time_ns, char text[DATE_TEXT_BYTES])

@@ -18,8 +18,8 @@
 
 #define DATE_TEXT_BYTES 40u
 
-/* Set `time_ns` to 1 to TIME_NS_MAX. Returns NULL, or the rest of a sentence that begins with the
- * text and says what is wrong. Both times count from 1970 UTC. */
+/* Set `time_ns` to 1 to TIME_NS_MAX. Returns nullptr, or the rest of a sentence that begins with
+ * the text and says what is wrong. Both times count from 1970 UTC. */
 MUST_USE const char *date_parse(const char *text, uint64_t now_ns, uint64_t *time_ns);
 
 /* Write "2026-12-28T14:30:05.250000000Z", and return `text`. */

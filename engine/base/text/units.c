@@ -46,7 +46,7 @@ static const struct units durations = {duration_units,
 static const struct units sizes = {size_units, sizeof size_units / sizeof size_units[0], 1};
 static const struct units rates = {rate_units, sizeof rate_units / sizeof rate_units[0], 1};
 static const struct units percents = {percent_units, 1, 10000};
-static const struct units no_units = {NULL, 0, 1};
+static const struct units no_units = {nullptr, 0, 1};
 
 static bool is_digit(char c)
 {
@@ -212,34 +212,34 @@ static bool parse_plain_duration(const char *text, uint64_t *ns)
 
 bool units_parse_duration(const char *text, uint64_t *ns)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     char plain[VALUE_BYTES];
     return ascii_text(text, plain, sizeof plain) && parse_plain_duration(plain, ns);
 }
 
-/* End `text` behind the first duration of a range, and return the second one, or NULL. */
+/* End `text` behind the first duration of a range, and return the second one, or nullptr. */
 static char *split_range(char *text)
 {
     static const char *const between[] = {"-", "..", " to "};
     for (uint32_t i = 0; i < sizeof between / sizeof between[0]; i++) {
         char *found = strstr(text, between[i]);
-        if (found != NULL) {
+        if (found != nullptr) {
             *found = '\0';
             return found + strlen(between[i]);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool units_parse_range(const char *text, uint64_t *min_ns, uint64_t *max_ns)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     char plain[VALUE_BYTES];
     char shorter[2 * VALUE_BYTES];
     uint64_t low = 0;
     uint64_t high = 0;
-    char *second = ascii_text(text, plain, sizeof plain) ? split_range(plain) : NULL;
-    if (second == NULL) {
+    char *second = ascii_text(text, plain, sizeof plain) ? split_range(plain) : nullptr;
+    if (second == nullptr) {
         return false;
     }
     /* In "150-300ms" the second unit is also that of the first number. */
@@ -257,7 +257,7 @@ bool units_parse_range(const char *text, uint64_t *min_ns, uint64_t *max_ns)
 
 bool units_parse_size(const char *text, uint64_t *bytes)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     return parse_quantity(text, &sizes, bytes);
 }
 
@@ -274,19 +274,20 @@ static bool strip_per_second(char *plain)
 
 bool units_parse_size_rate(const char *text, uint64_t *bytes_per_s)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     char plain[VALUE_BYTES];
     if (!ascii_text(text, plain, sizeof plain)) {
         return false;
     }
     size_t count = strip_per_second(plain) ? strlen(plain) : 0;
-    bool bits = count >= 2 && plain[count - 1] == 'b' && strchr("KMGT", plain[count - 2]) != NULL;
+    bool bits =
+        count >= 2 && plain[count - 1] == 'b' && strchr("KMGT", plain[count - 2]) != nullptr;
     return !bits && units_parse_size(plain, bytes_per_s);
 }
 
 bool units_parse_rate(const char *text, uint64_t *per_s)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     char plain[VALUE_BYTES];
     if (!ascii_text(text, plain, sizeof plain)) {
         return false;
@@ -301,7 +302,7 @@ bool units_parse_rate(const char *text, uint64_t *per_s)
 
 bool units_parse_percent(const char *text, uint64_t *ppm)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     uint64_t value = 0;
     if (!parse_quantity(text, &percents, &value) || value > 1000000) {
         return false;
@@ -312,10 +313,10 @@ bool units_parse_percent(const char *text, uint64_t *ppm)
 
 bool units_parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *number)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     ASSERT(min <= max);
     uint64_t parsed = 0;
-    if (strchr(text, '.') != NULL || !parse_quantity(text, &no_units, &parsed) || parsed < min ||
+    if (strchr(text, '.') != nullptr || !parse_quantity(text, &no_units, &parsed) || parsed < min ||
         parsed > max) {
         return false;
     }
@@ -329,11 +330,11 @@ static bool parse_range(const char *text, size_t bytes, uint64_t max, uint64_t e
     char first[UNITS_TEXT_BYTES];
     (void)snprintf(first, sizeof(first), "%.*s", (int)bytes, text);
     char *dash = strchr(first, '-');
-    if (dash != NULL) {
+    if (dash != nullptr) {
         *dash = '\0';
     }
     return bytes < sizeof(first) && units_parse_number(first, 0, max, &ends[0]) &&
-           units_parse_number(dash != NULL ? dash + 1 : first, ends[0], max, &ends[1]);
+           units_parse_number(dash != nullptr ? dash + 1 : first, ends[0], max, &ends[1]);
 }
 
 bool units_parse_numbers(
@@ -390,31 +391,31 @@ format_exact(uint64_t value, const struct unit *units, uint32_t unit_count, char
 
 const char *units_exact_duration(uint64_t ns, char *text)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     return format_exact(ns, durations.list, durations.count - 2, text); /* Up to hours. */
 }
 
 const char *units_exact_size(uint64_t bytes, char *text)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     return format_exact(bytes, sizes.list, sizes.count, text);
 }
 
 const char *units_format_duration(uint64_t ns, char *text)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     return format_scaled(ns, durations.list, 4, text); /* Up to seconds. */
 }
 
 const char *units_format_size(uint64_t bytes, char *text)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     return format_scaled(bytes, sizes.list, sizes.count, text);
 }
 
 const char *units_format_rate(uint64_t per_s, char *text)
 {
-    ASSERT(text != NULL);
+    ASSERT(text != nullptr);
     if (per_s == UNITS_RATE_MAX) {
         snprintf(text, UNITS_TEXT_BYTES, "max");
         return text;

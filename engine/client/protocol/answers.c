@@ -15,7 +15,7 @@ static enum ask_progress receive_frame(struct ask *ask, const struct wire_frame 
 {
     struct wire_frame *frame = ask->answer;
     *frame = *reply;
-    frame->payload = NULL;
+    frame->payload = nullptr;
     frame->payload_bytes = 0;
     if (reply->header.kind == WIRE_TRIM_REPLY) {
         const struct wire_trim_reply *trim = &reply->trim_reply;
@@ -71,7 +71,7 @@ const struct wire_member *member_list_find(const struct member_list *members, ui
             return &members->list[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 raft_set member_list_working(const struct member_list *members)
@@ -156,7 +156,7 @@ static enum ask_progress continue_report(struct ask *ask, const struct report *r
 
 static enum ask_progress receive_report(struct ask *ask, const struct wire_frame *reply)
 {
-    report_receive(ask->answer, reply, NULL);
+    report_receive(ask->answer, reply, nullptr);
     return continue_report(ask, ask->answer);
 }
 

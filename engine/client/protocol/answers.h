@@ -29,7 +29,7 @@ void ask_members(struct ask *ask,
                  uint8_t address_of,
                  struct member_list *members);
 
-/* The member with this id, or NULL. */
+/* The member with this id, or nullptr. */
 const struct wire_member *member_list_find(const struct member_list *members, uint8_t id);
 
 /* The members that follow the leader. Valid only if the leader has reported the list. */

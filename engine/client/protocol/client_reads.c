@@ -12,7 +12,7 @@ struct read_lane *client_first_lane(struct client *client)
 void client_add_lane(struct client *client, struct read_lane *lane)
 {
     struct read_lane *before = &client->lanes;
-    while (before->next != NULL && before->next->number == before->number + 1) {
+    while (before->next != nullptr && before->next->number == before->number + 1) {
         before = before->next;
     }
     *lane = (struct read_lane){.next = before->next, .number = before->number + 1};
@@ -34,7 +34,7 @@ void client_remove_lane(struct client *client, const struct read_lane *lane)
 void client_clear_lane(struct read_lane *lane)
 {
     lane->read.active = false;
-    lane->receive_stream = NULL;
+    lane->receive_stream = nullptr;
 }
 
 void client_post_in_lane(struct client *client,
@@ -63,8 +63,8 @@ static void send_read(struct client *client, const struct read_lane *lane, uint6
 bool client_read(struct client *client, uint64_t now_ns, const struct client_read *read)
 {
     ASSERT(now_ns > 0);
-    ASSERT(read->done != NULL);
-    struct read_lane *lane = read->lane != NULL ? read->lane : &client->lanes;
+    ASSERT(read->done != nullptr);
+    struct read_lane *lane = read->lane != nullptr ? read->lane : &client->lanes;
     if (lane->read.active) {
         return false;
     }
@@ -111,7 +111,7 @@ static void pass_to_stream(struct client *client,
                            const struct read_lane *lane,
                            const struct client_read_result *result)
 {
-    if (lane->receive_stream != NULL) {
+    if (lane->receive_stream != nullptr) {
         lane->receive_stream(lane->stream_context, result);
     } else {
         client->counters.replies_unasked++;
@@ -198,7 +198,7 @@ void client_reads_receive(struct client *client,
     struct read_lane *lane = &client->lanes;
     while (to != 0 && to != client->config.id + lane->number) {
         lane = lane->next;
-        if (lane == NULL) {
+        if (lane == nullptr) {
             client->counters.reads_late++;
             return;
         }
@@ -262,7 +262,7 @@ static uint32_t poll_read(struct client *client, struct read_lane *lane, uint64_
 uint32_t client_reads_poll(struct client *client, uint64_t now_ns)
 {
     uint32_t work = 0;
-    for (struct read_lane *lane = &client->lanes; lane != NULL; lane = lane->next) {
+    for (struct read_lane *lane = &client->lanes; lane != nullptr; lane = lane->next) {
         work += poll_read(client, lane, now_ns);
     }
     return work;
@@ -271,7 +271,7 @@ uint32_t client_reads_poll(struct client *client, uint64_t now_ns)
 uint64_t client_deadline_ns(const struct client *client)
 {
     uint64_t due_ns = UINT64_MAX;
-    for (const struct read_lane *lane = &client->lanes; lane != NULL; lane = lane->next) {
+    for (const struct read_lane *lane = &client->lanes; lane != nullptr; lane = lane->next) {
         uint64_t read_ns = client_lane_deadline_ns(client, lane);
         due_ns = min_u64(read_ns, due_ns);
     }

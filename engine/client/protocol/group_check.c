@@ -46,14 +46,14 @@ void group_tally_explain(const struct group_tally *tally,
         fault_set(fault, FAULT_USAGE,
                   "the cluster runs %u groups, but %.200s has the id and the ports of a single "
                   "one: use the nodes' file, with `groups = %u`",
-                  tally->most, path != NULL ? path : "this client", tally->most);
+                  tally->most, path != nullptr ? path : "this client", tally->most);
         return;
     }
     fault_set(fault, FAULT_USAGE,
               "the cluster runs %u group%s, but %.200s has %u: set `%s = %u`%s%s", tally->most,
-              tally->most == 1 ? "" : "s", path != NULL ? path : "this client", count,
-              path != NULL ? "groups" : "group_count", tally->most,
-              path != NULL ? " in its [cluster]" : ", and choose the group anew",
+              tally->most == 1 ? "" : "s", path != nullptr ? path : "this client", count,
+              path != nullptr ? "groups" : "group_count", tally->most,
+              path != nullptr ? " in its [cluster]" : ", and choose the group anew",
               count > tally->most ? ", or add the groups to the nodes first" : "");
 }
 

@@ -41,7 +41,7 @@ void group_tally_add(struct group_tally *tally, const struct report *report);
 
 bool group_tally_allows(const struct group_tally *tally, uint32_t count);
 
-/* Set FAULT_USAGE for a `count` that is not allowed. `path` is the file that has it, or NULL. */
+/* Set FAULT_USAGE for a `count` that is not allowed. `path` is the file that has it, or nullptr. */
 void group_tally_explain(const struct group_tally *tally,
                          uint32_t count,
                          const char *path,

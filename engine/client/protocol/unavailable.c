@@ -96,7 +96,7 @@ static void explain_leader(const struct config *config,
     char waited[UNITS_TEXT_BYTES];
     char named[LOG_IDENTITY_TEXT_BYTES];
     char address[UNAVAILABLE_ADDRESSES_BYTES];
-    ASSERT(log != NULL);
+    ASSERT(log != nullptr);
     uint8_t leader = find_named_leader(log);
     units_format_duration(unavailable->waited_ns, waited);
     if (leader != 0 && !set_has(log_identity_answering(log), leader)) {
@@ -192,7 +192,7 @@ static void explain_silence(const struct unavailable *unavailable,
 {
     char waited[UNITS_TEXT_BYTES];
     units_format_duration(unavailable->waited_ns, waited);
-    if (unavailable->log != NULL &&
+    if (unavailable->log != nullptr &&
         set_has(log_identity_answering(unavailable->log), unavailable->node)) {
         fault_set(
             fault, FAULT_UNAVAILABLE,
@@ -218,7 +218,7 @@ static void explain_replies(const struct config *config,
                             struct fault *fault)
 {
     char waited[UNITS_TEXT_BYTES];
-    const char *file = path == NULL ? "FILE" : path;
+    const char *file = path == nullptr ? "FILE" : path;
     units_format_duration(unavailable->waited_ns, waited);
     if (unavailable->is_committing &&
         (unavailable->node == 0 || unavailable->node == find_named_leader(unavailable->log))) {
@@ -243,7 +243,7 @@ static void explain_replies(const struct config *config,
                   "node %u leads, according to the nodes at %s, but %.200s has no [node %u]: add "
                   "it, with its address",
                   unavailable->unknown_leader, addresses,
-                  path == NULL ? "the list of addresses" : path, unavailable->unknown_leader);
+                  path == nullptr ? "the list of addresses" : path, unavailable->unknown_leader);
     } else if (unavailable->any_reply) {
         explain_leader(config, unavailable, file, fault);
     } else {
@@ -258,8 +258,8 @@ void unavailable_explain(const struct config *config,
 {
     char addresses[UNAVAILABLE_ADDRESSES_BYTES];
     char waited[UNITS_TEXT_BYTES];
-    const char *file = path == NULL ? "FILE" : path;
-    if (unavailable->log != NULL && explain_log(unavailable, file, fault)) {
+    const char *file = path == nullptr ? "FILE" : path;
+    if (unavailable->log != nullptr && explain_log(unavailable, file, fault)) {
         return;
     }
     unavailable_addresses(config, unavailable->node, addresses);

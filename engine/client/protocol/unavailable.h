@@ -38,7 +38,7 @@ struct unavailable {
     uint64_t busy_offset;       /* The next record of that read. */
     bool is_open_busy;          /* The leader refused to open a session as busy. */
     struct nic_send_error send_error; /* That of the client's port. */
-    const struct log_identity *log;   /* What the nodes claim; NULL only without `any_reply`. */
+    const struct log_identity *log;   /* What the nodes claim; nullptr only without `any_reply`. */
 };
 
 /* Write the address of the node, or with 0 the addresses of all nodes: "10.0.0.1:7001, db2:7001
@@ -53,7 +53,7 @@ constexpr uint32_t UNAVAILABLE_SEND_ERROR_BYTES = 256;
 const char *unavailable_send_error(struct nic_send_error error,
                                    char text[UNAVAILABLE_SEND_ERROR_BYTES]);
 
-/* Set a fault with the explanation. `path` is that of the configuration, or NULL if there is no
+/* Set a fault with the explanation. `path` is that of the configuration, or nullptr if there is no
  * file. */
 void unavailable_explain(const struct config *config,
                          const char *path,

@@ -34,7 +34,7 @@ struct fetch_record {
     uint64_t session; /* The session in which it was appended; 0: none. */
     uint64_t sequence;
     uint64_t time_ns;       /* 0: it has none. */
-    const uint8_t *payload; /* NULL: the record needs config.large_payload. */
+    const uint8_t *payload; /* nullptr: the record needs config.large_payload. */
     uint32_t bytes;
     bool continues; /* The next record is in the same batch. */
 };
@@ -51,8 +51,8 @@ struct fetch_config {
     uint32_t old_records; /* For read_source.h; 0: SOURCE_OLD_RECORDS. */
     fetch_receive receive;
     void *context;
-    struct read_lane *lane; /* NULL: the client's first one. */
-    uint8_t *large_payload; /* Room for LARGE_RECORD_BYTES_MAX, or NULL. */
+    struct read_lane *lane; /* nullptr: the client's first one. */
+    uint8_t *large_payload; /* Room for LARGE_RECORD_BYTES_MAX, or nullptr. */
 };
 
 /* Where the log starts and ends, by the last reply. */

@@ -8,8 +8,8 @@
 void record_queue_init(struct record_queue *queue, struct large_queue *large)
 {
     record_queue_clear(queue);
-    queue->items = large != NULL ? large->items : queue->own_items;
-    queue->data = large != NULL ? large->data : queue->own_data;
+    queue->items = large != nullptr ? large->items : queue->own_items;
+    queue->data = large != nullptr ? large->data : queue->own_data;
 }
 
 void record_queue_clear(struct record_queue *queue)

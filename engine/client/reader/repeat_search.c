@@ -25,11 +25,11 @@ static struct repeat_result missing(bool is_recovered)
     return (struct repeat_result){REPEAT_DIFFERENT, is_recovered, THOLE_NO_OFFSET};
 }
 
-/* NULL: the excerpt lacks this offset. */
+/* nullptr: the excerpt lacks this offset. */
 static const struct thole_item *item_at(const struct log_excerpt *log, uint64_t offset)
 {
     bool has_it = log->count > 0 && offset - log->items[0].offset < log->count;
-    return has_it ? &log->items[offset - log->items[0].offset] : NULL;
+    return has_it ? &log->items[offset - log->items[0].offset] : nullptr;
 }
 
 /* A writer without a session appends in a later term, except at the first start of a cluster. */
@@ -59,7 +59,7 @@ static struct repeat_result find_at_offset(struct repeat_search *search,
                                            const struct log_excerpt *log)
 {
     const struct thole_item *item = item_at(log, repeat->offset);
-    if (item == NULL) {
+    if (item == nullptr) {
         return repeat->offset < log->start ? uncompared
                : repeat->offset < log->end ? needs(repeat->offset)
                                            : missing(search->has_recovered);
@@ -139,10 +139,10 @@ static struct repeat_result pass_recovered(struct repeat_search *search,
 {
     while (search->recovered_offset < log->end) {
         const struct thole_item *item = item_at(log, search->recovered_offset);
-        if (item == NULL && search->recovered_offset >= log->start) {
+        if (item == nullptr && search->recovered_offset >= log->start) {
             return needs(search->recovered_offset);
         }
-        if (item == NULL) {
+        if (item == nullptr) {
             skip_trimmed(search, log->start);
             continue;
         }
@@ -172,10 +172,10 @@ static struct repeat_result find_by_bytes(struct repeat_search *search,
     }
     const uint64_t offset = indexed_offset(search, repeat);
     const struct thole_item *item = item_at(log, offset);
-    if (offset != THOLE_NO_OFFSET && item == NULL && offset >= log->start) {
+    if (offset != THOLE_NO_OFFSET && item == nullptr && offset >= log->start) {
         return needs(offset);
     }
-    if (item != NULL && is_equal(repeat, item)) {
+    if (item != nullptr && is_equal(repeat, item)) {
         search->recovered_offset = offset;
     } else if (!may_be_trimmed(search, repeat)) {
         search->recovered_offset = search->trimmed_end;
@@ -209,9 +209,9 @@ static struct repeat_result find_by_number(struct repeat_search *search,
         search->numbered_sequence = 0;
         if (search->numbered_offset >= log->end) {
             search->numbered_sequence = UINT64_MAX;
-        } else if (item == NULL && search->numbered_offset >= log->start) {
+        } else if (item == nullptr && search->numbered_offset >= log->start) {
             return needs(search->numbered_offset);
-        } else if (item == NULL) {
+        } else if (item == nullptr) {
             search->numbered_offset = log->start;
             search->lacks_numbered = true;
         } else if (item->session != search->session) {
@@ -248,7 +248,7 @@ struct repeat_result repeat_search_restored(struct repeat_search *search,
     end = min_u64(end, log->end);
     for (; search->recovered_offset < end; search->recovered_offset++) {
         const struct thole_item *item = item_at(log, search->recovered_offset);
-        if (item == NULL) {
+        if (item == nullptr) {
             return search->recovered_offset < log->start ? uncompared
                                                          : needs(search->recovered_offset);
         }

@@ -64,15 +64,15 @@ static const struct writer_request *next_early(const struct writer *writer)
         const struct writer_request *request = &writer->requests[at % WRITER_REQUESTS];
         if (!is_reported(writer, request)) {
             bool is_due = request->has_early_reply && request->pending == request->count;
-            return is_due && writer_accepts_records(writer) ? request : NULL;
+            return is_due && writer_accepts_records(writer) ? request : nullptr;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 __attribute__((noinline)) bool writer_has_early(const struct writer *writer)
 {
-    return next_early(writer) != NULL;
+    return next_early(writer) != nullptr;
 }
 
 __attribute__((noinline)) uint32_t writer_report_early(struct writer *writer,
@@ -81,7 +81,8 @@ __attribute__((noinline)) uint32_t writer_report_early(struct writer *writer,
 {
     uint32_t outcomes = 0;
     writer->looked_ns = writer->now_ns;
-    for (const struct writer_request *request; (request = next_early(writer)) != NULL; outcomes++) {
+    for (const struct writer_request *request; (request = next_early(writer)) != nullptr;
+         outcomes++) {
         const struct writer_outcome outcome = {.first_number = request->first_number,
                                                .first_sequence = request->first_sequence,
                                                .count = request->count,

@@ -32,10 +32,10 @@ static const struct writer_request *held_request(const struct writer *writer)
     for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
         const struct writer_request *request = &writer->requests[at % WRITER_REQUESTS];
         if (request->first_number + request->count > writer->held.number) {
-            return request->pending == 0 && request->full == 0 ? request : NULL;
+            return request->pending == 0 && request->full == 0 ? request : nullptr;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool has_first(const struct writer *writer)
@@ -45,7 +45,7 @@ static bool has_first(const struct writer *writer)
 
 bool writer_has_repeat(const struct writer *writer)
 {
-    return has_first(writer) || held_request(writer) != NULL;
+    return has_first(writer) || held_request(writer) != nullptr;
 }
 
 static const uint8_t *held_record(struct writer *writer, struct record_header *header)
@@ -76,12 +76,12 @@ static void pass_record(struct writer *writer)
 bool writer_next_repeat(struct writer *writer, struct writer_repeat *repeat)
 {
     const struct writer_held *held = &writer->held;
-    const struct writer_request *request = NULL;
-    while ((request = held_request(writer)) != NULL &&
+    const struct writer_request *request = nullptr;
+    while ((request = held_request(writer)) != nullptr &&
            writer_span_at(writer, held->span)->result == WRITER_REJECTED) {
         pass_record(writer); /* The log has no record with a refused number. */
     }
-    if (request == NULL && !has_first(writer)) {
+    if (request == nullptr && !has_first(writer)) {
         return false;
     }
     const struct writer_span *span = writer_span_at(writer, held->span);
@@ -89,11 +89,12 @@ bool writer_next_repeat(struct writer *writer, struct writer_repeat *repeat)
     const uint8_t *payload = held_record(writer, &header);
     *repeat = (struct writer_repeat){
         .record = {.payload = payload, .bytes = header.bytes},
-        .sequence =
-            request != NULL ? request->first_sequence + (held->number - request->first_number) : 1,
+        .sequence = request != nullptr
+                        ? request->first_sequence + (held->number - request->first_number)
+                        : 1,
         .offset = span->offset_known ? span->value + (held->number - held->span) : UINT64_MAX,
         .batch_number = held->batch,
-        .has_condition = request != NULL && request->conditional,
+        .has_condition = request != nullptr && request->conditional,
     };
     return true;
 }

@@ -97,7 +97,7 @@ static void print_leader(const struct leader_report *report, const struct leader
                 report->self, before->term, no_quorum);
         return;
     }
-    if (report->cause != NULL) {
+    if (report->cause != nullptr) {
         fprintf(report->out, "node %u has stopped leading: %s\n", report->self, report->cause);
     }
     if (sample->leader == report->self) {
@@ -140,7 +140,7 @@ void leader_report_update(struct leader_report *report,
     note_sample(report, sample, now_ns);
     bool has_other_members = sample->voters != 0 && (sample->voters != report->voters ||
                                                      sample->learners != report->learners);
-    bool is_new = report->cause != NULL || sample->leader != before->leader ||
+    bool is_new = report->cause != nullptr || sample->leader != before->leader ||
                   (has_leader && sample->term != before->term);
     if ((!is_new && !has_other_members && sample->silent == before->silent) ||
         report->refilled_ns > now_ns + (LEADER_REPORT_BURST - 1) * LEADER_REPORT_INTERVAL_NS) {
@@ -154,7 +154,7 @@ void leader_report_update(struct leader_report *report,
     }
     if (is_new) {
         print_leader(report, sample);
-        report->cause = NULL;
+        report->cause = nullptr;
     }
     /* A new leader counts all members as heard, and a removed member has not returned. */
     raft_set were_silent = is_new ? 0 : before->silent & sample->members;

@@ -45,7 +45,7 @@ struct leader_report {
 
     struct leader_sample latest;
     uint64_t paused_until_ns;
-    const char *cause; /* Of a step-down that is not printed yet, or NULL. */
+    const char *cause; /* Of a step-down that is not printed yet, or nullptr. */
     struct leader_sample printed;
     raft_set voters; /* As printed, like the next. */
     raft_set learners;

@@ -10,7 +10,7 @@ static_assert(GROUPS_MAX <= 64, "a set of groups fits into 64 bits");
 void successors_init(struct successors *all)
 {
     *all = (struct successors){.awaited = 0};
-    int result = pthread_mutex_init(&all->lock, NULL);
+    int result = pthread_mutex_init(&all->lock, nullptr);
     ASSERT(result == 0);
 }
 

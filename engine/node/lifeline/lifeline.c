@@ -112,7 +112,7 @@ static void *run(void *context)
             listener_renew(&line->listener, is_needed);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- The poll loop. ---- */
@@ -240,7 +240,7 @@ int lifeline_start(struct lifeline *line, const struct lifeline_config *config)
     line->thread_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     line->loop_fd = line->thread_fd < 0 ? -1 : eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     line->runs = true;
-    int error = line->loop_fd < 0 ? errno : pthread_create(&line->thread, NULL, run, line);
+    int error = line->loop_fd < 0 ? errno : pthread_create(&line->thread, nullptr, run, line);
     if (error != 0) {
         line->runs = false;
         close_descriptors(line);
@@ -255,7 +255,7 @@ void lifeline_stop(struct lifeline *line)
 {
     if (atomic_exchange(&line->runs, false)) {
         (void)eventfd_write(line->thread_fd, 1);
-        int result = pthread_join(line->thread, NULL);
+        int result = pthread_join(line->thread, nullptr);
         ASSERT(result == 0);
         close_descriptors(line);
     }

@@ -25,7 +25,7 @@ static int find_fd_min(void)
     uint64_t highest = 0;
     folder_open(&folder, "/proc/self/fd");
     while (folder_next(&folder)) {
-        highest = max_u64(strtoull(folder.name, NULL, 10), highest);
+        highest = max_u64(strtoull(folder.name, nullptr, 10), highest);
     }
     folder_close(&folder);
     return (int)highest;
@@ -76,8 +76,8 @@ static bool table_has_listener(const char *table, struct nic_address address)
     file_lines_open(&lines, "/proc/self/net/%s", table);
     /* Listeners come first, before a machine's many connections. */
     while (!found && file_lines_next(&lines) &&
-           (lines.count == 1 || strstr(lines.line, ":0000 " STATE_LISTEN " ") != NULL)) {
-        found = strstr(lines.line, wanted) != NULL || strstr(lines.line, any) != NULL;
+           (lines.count == 1 || strstr(lines.line, ":0000 " STATE_LISTEN " ") != nullptr)) {
+        found = strstr(lines.line, wanted) != nullptr || strstr(lines.line, any) != nullptr;
     }
     file_lines_close(&lines);
     return found;
@@ -154,7 +154,7 @@ static int count_surplus(const struct lifeline_listener *listener, struct ip_add
 /* A free slot, or else the oldest connection of the host with the largest surplus. */
 static struct listener_connection *choose_slot(struct lifeline_listener *listener)
 {
-    struct listener_connection *chosen = NULL;
+    struct listener_connection *chosen = nullptr;
     int most = 0;
     for (uint32_t i = 0; i < LISTENER_CONNECTIONS_MAX; i++) {
         struct listener_connection *slot = &listener->connections[i];
@@ -162,7 +162,7 @@ static struct listener_connection *choose_slot(struct lifeline_listener *listene
             return slot;
         }
         int surplus = count_surplus(listener, slot->ip);
-        if (chosen == NULL || surplus > most ||
+        if (chosen == nullptr || surplus > most ||
             (surplus == most && slot->number < chosen->number)) {
             chosen = slot;
             most = surplus;

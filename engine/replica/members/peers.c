@@ -25,11 +25,11 @@ const struct raft_report *replica_newer_report(const struct replica *r)
 {
     const struct raft_report *report = &r->members->discovery.report;
     if (LIKELY(report->configuration.member_count == 0) || (r->opened && raft_is_leader(r->raft))) {
-        return NULL;
+        return nullptr;
     }
     /* The report of the same configuration shows that a damaged log has lost no newer one. */
     uint64_t index = r->begun ? replicated_configuration(&r->replicated)->core.index : 0;
-    return report->configuration.index > index || !r->opened ? report : NULL;
+    return report->configuration.index > index || !r->opened ? report : nullptr;
 }
 
 void replica_listed_text(const struct replica *r, uint8_t node, char text[MEMBER_ADDRESS_BYTES])
@@ -37,7 +37,7 @@ void replica_listed_text(const struct replica *r, uint8_t node, char text[MEMBER
     text[0] = '\0';
     for (uint32_t i = 0; i < r->config.node_count; i++) {
         const struct replica_node *listed = &r->config.nodes[i];
-        if (listed->id == node && listed->text != NULL && listed->text[0] != '\0') {
+        if (listed->id == node && listed->text != nullptr && listed->text[0] != '\0') {
             (void)snprintf(text, MEMBER_ADDRESS_BYTES, "%s", listed->text);
         } else if (listed->id == node) {
             (void)nic_address_text(listed->address, text);
@@ -60,7 +60,7 @@ static const char *member_text(const struct replica *r, uint8_t node)
     }
     const char *text = configuration_address(replicated_configuration(&r->replicated), node);
     const struct configuration *before = replicated_configuration_before(&r->replicated);
-    return text[0] == '\0' && before != NULL ? configuration_address(before, node) : text;
+    return text[0] == '\0' && before != nullptr ? configuration_address(before, node) : text;
 }
 
 /* ---- Addresses. ---- */
@@ -140,9 +140,9 @@ bool replica_peer_is_heard(const struct replica *r, uint8_t node)
 /* Whether a report names another store for the node than this log does. Both machines may run. */
 static bool has_two_stores(const struct replica *r, uint8_t node)
 {
-    const struct raft_report *report = r->opened ? replica_newer_report(r) : NULL;
+    const struct raft_report *report = r->opened ? replica_newer_report(r) : nullptr;
     const uint64_t reported =
-        report != NULL ? configuration_store(&report->configuration, node) : 0;
+        report != nullptr ? configuration_store(&report->configuration, node) : 0;
     const uint64_t own = reported != 0 ? configuration_store(raft_configuration(r->raft), node) : 0;
     return own != 0 && own != reported;
 }
@@ -272,7 +272,7 @@ bool replica_has_moved_by_file(const struct replica *r, uint8_t node)
 static void update_addresses(struct replica *r)
 {
     const struct raft_report *report = replica_newer_report(r);
-    for (uint32_t i = 0; report != NULL && i < report->configuration.member_count; i++) {
+    for (uint32_t i = 0; report != nullptr && i < report->configuration.member_count; i++) {
         uint8_t node = report->configuration.members[i].id;
         if (r->members->addresses[node].current.port == 0) {
             use_address(r, node, r->members->addresses[node].reported);
@@ -388,7 +388,7 @@ void replica_peers_update(struct replica *r)
     const raft_set helpers = r->opened ? 0 : replica_listed_nodes(r) | kept;
     if (r->opened && r->log.last.index == 0) {
         replica_set_peers(r, replica_listed_nodes(r), 0);
-    } else if (report != NULL) {
+    } else if (report != nullptr) {
         const raft_set reported = configuration_members(&report->configuration);
         /* Members that a stale report lacks may have the damaged entries. They count as learners,
          * because the entry that adds them may have been truncated. */

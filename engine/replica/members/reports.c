@@ -158,7 +158,7 @@ bool replica_decode_reply(struct replica *r,
 static void read_stats(const struct wire_frame *stats, struct peer_report *report)
 {
     struct report facts = {0};
-    report_receive(&facts, stats, NULL);
+    report_receive(&facts, stats, nullptr);
     uint64_t level = report_number_or(&facts, REPORT_level_known, LEVEL_FIRST);
     level = max_u64(level, LEVEL_FIRST);
     report->incarnation = stats->header.from_incarnation;

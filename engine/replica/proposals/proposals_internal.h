@@ -29,8 +29,8 @@ struct proposals_state {
 
 /* proposals.c */
 
-/* Create an entry that does not come from clients, and propose it. NULL: it has no room now.
- * `configuration` is that of a configuration entry, NULL for other kinds. */
+/* Create an entry that does not come from clients, and propose it. nullptr: it has no room now.
+ * `configuration` is that of a configuration entry, nullptr for other kinds. */
 const uint8_t *replica_propose_entry(struct replica *r,
                                      const struct batcher_content *content,
                                      const struct raft_configuration *configuration);

@@ -8,7 +8,7 @@ enum wire_repair_result comparison_by_memory(const struct replica_context *conte
 {
     const struct log *log = context->log;
     const struct log_entry *own = log_entry(log, peer->entry.id.index);
-    if (own != NULL) {
+    if (own != nullptr) {
         return own->header_crc == peer->crc ? WIRE_REPAIR_SAME : WIRE_REPAIR_ABSENT;
     }
     uint64_t end = peer->entry.end_position;
@@ -30,7 +30,7 @@ enum wire_repair_result comparison_by_pages(const struct replica_context *contex
     }
     const uint8_t *first = pages + bytes - back_bytes;
     const struct entry_header *own = entry_header_of(first);
-    if (entry_header_check(own, context->header.cluster) != NULL ||
+    if (entry_header_check(own, context->header.cluster) != nullptr ||
         !entry_page_valid(first, 0, own) || number >= own->pages ||
         own->position + back_bytes != peer->entry.end_position ||
         own->term != raft_entry_term(context->raft, own->index)) {

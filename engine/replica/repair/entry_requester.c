@@ -14,8 +14,8 @@ void requester_init(struct entry_requester *requester, struct mem *mem)
 
 void requester_want(struct entry_requester *requester, const struct wanted_entry *want)
 {
-    requester->active = want != NULL;
-    requester->want = want != NULL ? *want : (struct wanted_entry){0};
+    requester->active = want != nullptr;
+    requester->want = want != nullptr ? *want : (struct wanted_entry){0};
     requester->reassembly = (struct reassembly){0};
     requester->tried_count = 0;
     requester->rounds = 0;
@@ -89,7 +89,7 @@ uint8_t *requester_receive(struct entry_requester *requester,
     struct reassembly *reassembly = &requester->reassembly;
     if (!is_wanted(requester, entry)) {
         context->counters->fragments_known++;
-        return NULL;
+        return nullptr;
     }
     if (!reassembly_fits(reassembly, entry)) {
         /* The first fragment, or another peer uses another fragment size. */
@@ -97,16 +97,16 @@ uint8_t *requester_receive(struct entry_requester *requester,
     }
     if (reassembly_new(reassembly, frame) == 0) {
         context->counters->fragments_known++;
-        return NULL;
+        return nullptr;
     }
     context->counters->fragments_received++;
     requester->due_ns = context->now_ns + REPAIR_TIMEOUT_NS;
     if (!reassembly_put(reassembly, requester->entry, frame)) {
-        return NULL;
+        return nullptr;
     }
-    if (!reassembly_finish(reassembly, requester->entry, context->header.cluster, NULL)) {
+    if (!reassembly_finish(reassembly, requester->entry, context->header.cluster, nullptr)) {
         context->counters->pages_bad++;
-        return NULL;
+        return nullptr;
     }
     return requester->entry;
 }

@@ -35,14 +35,14 @@ uint64_t requester_memory_bytes(void);
 void requester_init(struct entry_requester *requester, struct mem *mem);
 
 /* Request this entry from now on instead of any other one, first from the peer that was asked last.
- * NULL: request none. */
+ * nullptr: request none. */
 void requester_want(struct entry_requester *requester, const struct wanted_entry *want);
 
 /* Send a request if one is due. Returns how many were sent. */
 uint32_t requester_send(struct entry_requester *requester, const struct replica_context *context);
 
 /* Process a frame of kind REPAIR_ENTRY. Returns the entry if it is complete and passed every check,
- * or else NULL. The caller may change the entry until the next call of requester_want() or
+ * or else nullptr. The caller may change the entry until the next call of requester_want() or
  * requester_discard(). */
 uint8_t *requester_receive(struct entry_requester *requester,
                            const struct replica_context *context,

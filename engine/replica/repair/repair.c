@@ -28,8 +28,9 @@ void repair_init(struct repair *repair, struct mem *mem)
 static void request_next(struct repair *repair)
 {
     repair->trimmed_by = 0;
-    requester_want(&repair->requester,
-                   repair->log_repair.state == LOG_REPAIR_WANTS ? &repair->log_repair.want : NULL);
+    requester_want(&repair->requester, repair->log_repair.state == LOG_REPAIR_WANTS
+                                           ? &repair->log_repair.want
+                                           : nullptr);
 }
 
 int repair_begin(struct repair *repair, const struct log_repair_config *config, struct fault *fault)
@@ -62,7 +63,7 @@ int repair_receive(struct repair *repair,
                    struct fault *fault)
 {
     uint8_t *entry = requester_receive(&repair->requester, context, frame);
-    if (entry == NULL) {
+    if (entry == nullptr) {
         return 0;
     }
     uint64_t restored_before = repair->log_repair.entries_restored;
@@ -210,7 +211,7 @@ static bool answer_from_memory(const struct replica_context *context,
         return result != WIRE_REPAIR_FAULTY;
     }
     const uint8_t *bytes = log_bytes(log, want->id.index);
-    if (bytes == NULL) {
+    if (bytes == nullptr) {
         return false;
     }
     send_entry(context, request, bytes);
@@ -293,7 +294,7 @@ uint32_t repair_serve(struct repair *repair, const struct replica_context *conte
             const struct comparison peer = comparison_of(&job->request, &job->want);
             send_result(context, &job->request, &job->want,
                         comparison_by_pages(context, &peer, job->buffer, job->bytes));
-        } else if (entry != NULL) {
+        } else if (entry != nullptr) {
             send_entry(context, &job->request, entry);
         } else {
             damaged_ranges_note(context->damaged_ranges, job->want.end_position - PAGE_BYTES);

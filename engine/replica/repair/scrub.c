@@ -140,7 +140,7 @@ void scrub_continue(struct scrub *scrub, const struct replica_context *context)
 uint64_t scrub_entry_term(const struct replica_context *context, uint64_t index)
 {
     const struct log_entry *known = log_entry(context->log, index);
-    return known != NULL ? known->term : raft_entry_term(context->raft, index);
+    return known != nullptr ? known->term : raft_entry_term(context->raft, index);
 }
 
 bool scrub_header_fits(const struct scrub *scrub,
@@ -164,30 +164,30 @@ bool scrub_header_fits(const struct scrub *scrub,
            (term == 0 || header.term == term);
 }
 
-/* The entry at scrub.cursor, if it is complete in the buffer and intact, or else NULL. */
+/* The entry at scrub.cursor, if it is complete in the buffer and intact, or else nullptr. */
 static const uint8_t *find_intact_entry(const struct scrub *scrub,
                                         const struct replica_context *context)
 {
     uint64_t position = scrub->cursor.position;
     uint32_t offset = (uint32_t)(position - scrub->read_position);
     if (offset == scrub->read_bytes) {
-        return NULL;
+        return nullptr;
     }
     const uint8_t *entry = scrub->buffer + offset;
     if (!scrub_header_fits(scrub, context, position, entry)) {
-        return NULL;
+        return nullptr;
     }
     uint32_t entry_bytes = (uint32_t)entry_header_of(entry)->pages * PAGE_BYTES;
     bool is_intact = entry_bytes <= scrub->read_bytes - offset &&
                      scan_page_judge(&scrub->disk, position, entry).state == PAGE_VALID;
-    return is_intact && entry_check(entry, scrub->disk.cluster) == NULL ? entry : NULL;
+    return is_intact && entry_check(entry, scrub->disk.cluster) == nullptr ? entry : nullptr;
 }
 
 static void check_entries(struct scrub *scrub, const struct replica_context *context)
 {
     ASSERT(scrub->read_position == scrub->cursor.position);
     const uint8_t *entry;
-    while ((entry = find_intact_entry(scrub, context)) != NULL) {
+    while ((entry = find_intact_entry(scrub, context)) != nullptr) {
         const struct entry_header *header = entry_header_of(entry);
         scrub->cursor.position += (uint64_t)header->pages * PAGE_BYTES;
         scrub->cursor.last = (struct entry_id){.term = header->term, .index = header->index};
@@ -218,7 +218,7 @@ static bool is_trimmed(const struct scrub *scrub, const struct replica_context *
 
 static void restart(struct scrub *scrub, const struct replica_context *context)
 {
-    requester_want(&scrub->requester, NULL);
+    requester_want(&scrub->requester, nullptr);
     scrub->repair.active = false;
     scrub->cursor = start_cursor(context);
     read_next(scrub, context);

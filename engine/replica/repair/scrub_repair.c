@@ -32,7 +32,7 @@ static bool find_known_end(const struct scrub *scrub,
         }
     }
     const struct log_entry *known = log_entry(log, log->known_index);
-    if (known == NULL ||
+    if (known == nullptr ||
         known->position + log_entry_bytes(known) > replica_context_settled_position(context)) {
         return false;
     }
@@ -48,7 +48,7 @@ static bool find_entry_end(const struct scrub *scrub,
 {
     uint64_t index = scrub->cursor.last.index + 1;
     const struct log_entry *known = log_entry(context->log, index);
-    if (known != NULL && known->position == scrub->cursor.position) {
+    if (known != nullptr && known->position == scrub->cursor.position) {
         *end = (struct scrub_cursor){.position = known->position + log_entry_bytes(known),
                                      .last = {.term = known->term, .index = index}};
         return true;
@@ -100,7 +100,7 @@ static void postpone(struct scrub *scrub, const struct replica_context *context,
 static void give_up(struct scrub *scrub, const struct replica_context *context)
 {
     postpone(scrub, context, scrub->repair.end.position);
-    requester_want(&scrub->requester, NULL);
+    requester_want(&scrub->requester, nullptr);
     finish(scrub, context);
 }
 
@@ -178,7 +178,7 @@ static void restore(struct scrub *scrub, const struct replica_context *context, 
     const struct entry_header *header = entry_header_of(entry);
     ASSERT(header->index == scrub->repair.want.id.index);
     ASSERT(end_of(header) == scrub->repair.want.end_position);
-    requester_want(&scrub->requester, NULL);
+    requester_want(&scrub->requester, nullptr);
     if (header->position < scrub->cursor.position) {
         give_up(scrub, context);
         return;
@@ -190,14 +190,14 @@ static void restore(struct scrub *scrub, const struct replica_context *context, 
     write_next_page(scrub, context);
 }
 
-/* The bytes of the wanted entry from memory, or else from the read, or NULL. */
+/* The bytes of the wanted entry from memory, or else from the read, or nullptr. */
 static const uint8_t *
 find_copy(const struct scrub *scrub, const struct replica_context *context, const uint8_t *read)
 {
     const struct entry_id *id = &scrub->repair.want.id;
     const struct log_entry *known = log_entry(context->log, id->index);
     const uint8_t *resident = log_bytes(context->log, id->index);
-    return resident != NULL && known->term == id->term ? resident : read;
+    return resident != nullptr && known->term == id->term ? resident : read;
 }
 
 void scrub_repair_check_read(struct scrub *scrub, const struct replica_context *context)
@@ -205,7 +205,7 @@ void scrub_repair_check_read(struct scrub *scrub, const struct replica_context *
     const struct wanted_entry *want = &scrub->repair.want;
     uint32_t bytes = (uint32_t)(want->end_position - scrub->read_position);
     const uint8_t *read = log_repair_find(want, scrub->disk.cluster, scrub->buffer, bytes);
-    if (read != NULL) {
+    if (read != nullptr) {
         struct node_header node;
         memcpy(&node, read, sizeof node);
         uint64_t position = entry_header_of(read)->position;
@@ -217,7 +217,7 @@ void scrub_repair_check_read(struct scrub *scrub, const struct replica_context *
     }
     context->counters->scrub_bad++;
     const uint8_t *entry = find_copy(scrub, context, read);
-    if (entry != NULL) {
+    if (entry != nullptr) {
         memcpy(scrub->copy, entry, (size_t)entry_header_of(entry)->pages * PAGE_BYTES);
         restore(scrub, context, scrub->copy);
     } else if (context->peer_count > 0) {
@@ -269,7 +269,7 @@ void scrub_receive(struct scrub *scrub,
                    const struct wire_frame *frame)
 {
     uint8_t *entry = requester_receive(&scrub->requester, context, frame);
-    if (entry != NULL) {
+    if (entry != nullptr) {
         ASSERT(scrub->state == SCRUB_REQUESTS);
         restore(scrub, context, entry);
     }

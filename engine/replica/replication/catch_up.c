@@ -212,7 +212,8 @@ void stream_out_fetch_started(struct stream_out *out, const struct replica_conte
     context->counters->disk_fetches++;
 }
 
-/* End a fetch because the bytes at `offset` of the buffer are not the expected entry. Returns NULL.
+/* End a fetch because the bytes at `offset` of the buffer are not the expected entry. Returns
+ * nullptr.
  *
  * Either the log was truncated or trimmed during the read, or the disk is damaged. The scrubber
  * checks the page to find out. */
@@ -223,12 +224,12 @@ fail_fetch(struct stream_fetch *fetch, const struct replica_context *context, ui
     fetch->state = FETCH_NONE;
     fetch->retry_ns = context->now_ns + STREAM_POLL_MAX_NS;
     context->counters->fetches_failed++;
-    return NULL;
+    return nullptr;
 }
 
-/* Find the wanted entry in the buffer. If it is not complete there, return NULL and request a read
- * that begins where the last complete entry in the buffer ends, or later: the buffer may be left
- * over from an earlier catch-up, far below the wanted entry. */
+/* Find the wanted entry in the buffer. If it is not complete there, return nullptr and request a
+ * read that begins where the last complete entry in the buffer ends, or later: the buffer may be
+ * left over from an earlier catch-up, far below the wanted entry. */
 static const uint8_t *find_fetched(struct stream_fetch *fetch,
                                    const struct replica_context *context)
 {
@@ -236,7 +237,7 @@ static const uint8_t *find_fetched(struct stream_fetch *fetch,
     while (offset + PAGE_BYTES <= fetch->bytes) {
         const struct entry_header *header = entry_header_of(fetch->buffer + offset);
         uint64_t term = raft_entry_term(context->raft, header->index);
-        bool is_valid = entry_header_check(header, context->header.cluster) == NULL &&
+        bool is_valid = entry_header_check(header, context->header.cluster) == nullptr &&
                         header->position == fetch->position + offset &&
                         (term == 0 || term == header->term);
         if (!is_valid || header->index > fetch->want_index) {
@@ -247,7 +248,8 @@ static const uint8_t *find_fetched(struct stream_fetch *fetch,
             break;
         }
         if (header->index == fetch->want_index) {
-            bool is_intact = entry_check(fetch->buffer + offset, context->header.cluster) == NULL;
+            bool is_intact =
+                entry_check(fetch->buffer + offset, context->header.cluster) == nullptr;
             return is_intact ? fetch->buffer + offset : fail_fetch(fetch, context, offset);
         }
         offset += entry_bytes;
@@ -256,7 +258,7 @@ static const uint8_t *find_fetched(struct stream_fetch *fetch,
     fetch->position += offset;
     fetch->position = max_u64(indexed, fetch->position);
     fetch->state = FETCH_WANTED;
-    return NULL;
+    return nullptr;
 }
 
 static uint64_t latest_end(const struct stream_out *out)
@@ -328,7 +330,7 @@ static bool begins_with_entry(const struct stream_fetch *fetch,
                               const struct replica_context *context)
 {
     const struct entry_header *header = entry_header_of(fetch->buffer);
-    return entry_header_check(header, context->header.cluster) == NULL &&
+    return entry_header_check(header, context->header.cluster) == nullptr &&
            header->position == fetch->position;
 }
 
@@ -336,13 +338,13 @@ const uint8_t *
 catch_up_entry(struct stream_out *out, const struct replica_context *context, uint64_t index)
 {
     const uint8_t *bytes = log_bytes(context->log, index);
-    if (bytes != NULL) {
+    if (bytes != nullptr) {
         return bytes;
     }
     struct stream_fetch *fetch = &out->fetch;
     bool is_waiting = fetch->state == FETCH_NONE && context->now_ns < fetch->retry_ns;
     if (index <= context->log->start.last.index || fetch->state == FETCH_READING || is_waiting) {
-        return NULL;
+        return nullptr;
     }
     if (fetch->position < context->start.position) {
         fetch->state = FETCH_NONE; /* A trim has overtaken the fetch, so its bytes mean nothing. */
@@ -360,7 +362,7 @@ catch_up_entry(struct stream_out *out, const struct replica_context *context, ui
         fetch->state = FETCH_WANTED;
     }
     fetch->want_index = index;
-    bytes = fetch->state == FETCH_READY ? find_fetched(fetch, context) : NULL;
+    bytes = fetch->state == FETCH_READY ? find_fetched(fetch, context) : nullptr;
     if (fetch->state == FETCH_WANTED) {
         aim_fetch(out, index);
         keep_tail(fetch, &before);

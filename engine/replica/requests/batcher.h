@@ -79,7 +79,7 @@ struct batcher_cutting {
 
 struct batcher {
     struct batcher_limits limits;
-    uint8_t *slot; /* The slot of the open entry; NULL: no entry is open. */
+    uint8_t *slot; /* The slot of the open entry; nullptr: no entry is open. */
     uint32_t body_bytes;
     uint32_t record_count;         /* Records that clients appended. */
     uint32_t session_record_count; /* Records of sessions, including registrations and refusals. */
@@ -119,7 +119,7 @@ static inline void batcher_begin_iteration(struct batcher *batcher)
 
 static inline bool batcher_is_cutting(const struct batcher *batcher)
 {
-    return batcher->staging.cut != NULL;
+    return batcher->staging.cut != nullptr;
 }
 
 /* Whether the log ends within a large batch that will never be complete. The next large batch must
@@ -148,7 +148,7 @@ bool batcher_may_seal(const struct batcher *batcher, const struct replica_contex
 
 static inline bool batcher_is_open(const struct batcher *batcher)
 {
-    return batcher->slot != NULL;
+    return batcher->slot != nullptr;
 }
 
 /* When the open entry may become due without any other event; UINT64_MAX: never. */
@@ -181,7 +181,7 @@ struct batcher_content {
 };
 
 /* Create and seal an entry with this content. The entry need not wait for the gate, and may use the
- * reserve. No entry may be open. Returns its bytes, or NULL if the log has no room. */
+ * reserve. No entry may be open. Returns its bytes, or nullptr if the log has no room. */
 const uint8_t *batcher_create(struct batcher *batcher,
                               const struct replica_context *context,
                               const struct batcher_content *content);

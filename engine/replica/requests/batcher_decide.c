@@ -19,7 +19,7 @@ struct request {
     bool wants_next;
     bool early;
     bool large;
-    const uint8_t *records; /* NULL: none of them is new. */
+    const uint8_t *records; /* nullptr: none of them is new. */
     uint32_t bytes;
 };
 
@@ -47,7 +47,7 @@ static void answer_records(struct batcher *batcher,
         request->count = 0;
         return; /* The usual case: the request is finished. */
     }
-    for (uint32_t i = 0; request->records != NULL && i < count; i++) {
+    for (uint32_t i = 0; request->records != nullptr && i < count; i++) {
         struct record_header record;
         memcpy(&record, request->records, sizeof record);
         request->records += record_body_bytes(record.bytes);
@@ -167,7 +167,7 @@ admit(struct batcher *batcher, const struct replica_context *context, const stru
     }
     bool is_full = UNLIKELY(request->large)
                        ? !batcher_fits_batch(batcher, context)
-                       : batcher->slot == NULL && batcher_is_full(batcher, context);
+                       : batcher->slot == nullptr && batcher_is_full(batcher, context);
     if (UNLIKELY(is_full)) {
         if (raft_entry_term(context->raft, raft_commit_index(context->raft)) != term) {
             return WIRE_BUSY;
@@ -188,7 +188,7 @@ static void append_or_refuse(struct batcher *batcher,
                              const struct replica_context *context,
                              struct request *request)
 {
-    ASSERT(request->records != NULL);
+    ASSERT(request->records != nullptr);
     if (request->admission != 0) {
         enum wire_status status = admit(batcher, context, request);
         if (UNLIKELY(status != WIRE_OK)) {
@@ -198,7 +198,7 @@ static void append_or_refuse(struct batcher *batcher,
     }
     bool is_met =
         !request->conditional || request->expected_offset == tail_offset(batcher, context);
-    if (batcher->slot == NULL) {
+    if (batcher->slot == nullptr) {
         enum wire_status status = batcher_open_entry(batcher, context);
         if (status != WIRE_OK) {
             refuse_rest(context, request, status, 0);
@@ -318,7 +318,7 @@ void batcher_refuse_request(const struct replica_context *context,
                             const struct client_request *request,
                             enum wire_status status)
 {
-    struct request rest = request_of(request, NULL);
+    struct request rest = request_of(request, nullptr);
     refuse_rest(context, &rest, status, 0);
 }
 
@@ -328,8 +328,9 @@ void batcher_decide(struct batcher *batcher,
                     const uint8_t *records)
 {
     struct request rest = request_of(request, records);
-    struct batcher_need need = records == NULL || rest.large ? (struct batcher_need){0}
-                                                             : batcher_request_need(&request->head);
+    struct batcher_need need = records == nullptr || rest.large
+                                   ? (struct batcher_need){0}
+                                   : batcher_request_need(&request->head);
     enum wire_status status = batcher_may_accept(batcher, context, need);
     if (status != WIRE_OK) {
         refuse_rest(context, &rest, status, 0);
@@ -339,7 +340,7 @@ void batcher_decide(struct batcher *batcher,
     while (rest.count > 0) {
         process_session_records(batcher, context, &rest);
     }
-    if (UNLIKELY(batcher->staging.count > 0) && records != NULL) {
+    if (UNLIKELY(batcher->staging.count > 0) && records != nullptr) {
         staging_resume(&batcher->staging, request, context->now_ns);
     }
 }

@@ -37,7 +37,7 @@ static struct ordering ordering_of(const struct replica_context *context,
         return (struct ordering){.order = ORDER_NEXT};
     }
     const struct session *session = sessions_find(context->sessions, head->session);
-    if (session == NULL || session->epoch != head->epoch || session->owner != request->client ||
+    if (session == nullptr || session->epoch != head->epoch || session->owner != request->client ||
         head->first_sequence + head->record_count <= session->next_sequence) {
         return (struct ordering){.order = ORDER_DECIDED};
     }
@@ -119,7 +119,7 @@ static void grant_buffers(struct batcher *batcher,
                           const struct staging_request *sender)
 {
     const struct staging_request *granted;
-    while ((granted = staging_grant(&batcher->staging, context->now_ns)) != NULL) {
+    while ((granted = staging_grant(&batcher->staging, context->now_ns)) != nullptr) {
         if (granted != sender) {
             report_upload(batcher, context, granted, 0);
         }
@@ -128,7 +128,7 @@ static void grant_buffers(struct batcher *batcher,
 
 void batcher_invite(struct batcher *batcher, const struct replica_context *context)
 {
-    grant_buffers(batcher, context, NULL);
+    grant_buffers(batcher, context, nullptr);
 }
 
 /* Whether the frame begins a request that can be reassembled in place, in the next entry's slot. */
@@ -139,7 +139,7 @@ static bool is_placeable(const struct batcher *batcher,
     const struct wire_request *head = &frame->request;
     return head->offset == 0 && frame->payload_bytes < head->request_bytes && head->pipelined &&
            !head->conditional && head->first_sequence == ordering.next_sequence &&
-           batcher->staging.placed == NULL && !batcher_holds_requests(batcher);
+           batcher->staging.placed == nullptr && !batcher_holds_requests(batcher);
 }
 
 /* Whether an earlier request of the same session is held. After WIRE_GAP the client would repeat
@@ -164,7 +164,7 @@ static bool is_behind(const struct batcher *batcher,
             follows_held_request(batcher, context, request));
 }
 
-/* Find or allocate the staging slot of the request. Returns NULL if no slot is free, or if the
+/* Find or allocate the staging slot of the request. Returns nullptr if no slot is free, or if the
  * request's slot holds other records. */
 static struct staging_request *slot_of(struct batcher *batcher,
                                        const struct replica_context *context,
@@ -174,18 +174,18 @@ static struct staging_request *slot_of(struct batcher *batcher,
     struct staging *staging = &batcher->staging;
     const struct wire_request *head = &request->head;
     struct staging_request *staged = staging_find(staging, request);
-    if (staged == NULL) {
+    if (staged == nullptr) {
         staged = staging_begin(staging, request, ordering.order == ORDER_AHEAD, context->now_ns);
     }
-    if (staged == NULL) {
+    if (staged == nullptr) {
         if (head->pipelined ? head->asks : head->offset == 0) { /* One reply for all frames. */
             context->counters->requests_shed++;
             batcher_refuse_request(context, request, WIRE_BUSY);
         }
-        return NULL;
+        return nullptr;
     }
     if (!staging_has_head(staged, head)) {
-        return NULL;
+        return nullptr;
     }
     staged->request.address = request->address; /* An answer goes to the last sender. */
     return staged;
@@ -201,13 +201,13 @@ static void stage(struct batcher *batcher,
     struct staging *staging = &batcher->staging;
     const struct wire_request *head = &request->head;
     struct staging_request *staged = slot_of(batcher, context, request, ordering);
-    if (staged == NULL) {
+    if (staged == nullptr) {
         return;
     }
     if (staged->received_bytes == 0 && !batcher_is_open(batcher) &&
         is_placeable(batcher, frame, ordering)) {
         uint8_t *entry = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
-        if (entry != NULL) {
+        if (entry != nullptr) {
             staging_place(staging, staged, entry);
         }
     }
@@ -242,7 +242,7 @@ __attribute__((noinline)) static void receive_large(struct batcher *batcher,
                                                     struct ordering ordering)
 {
     struct staging_request *staged = slot_of(batcher, context, request, ordering);
-    if (staged == NULL) {
+    if (staged == nullptr) {
         return;
     }
     staged->request.admission = request->admission;
@@ -282,7 +282,7 @@ static bool receive_pipelined(struct batcher *batcher,
     if (ordering.order == ORDER_DECIDED ||
         batcher_may_accept(batcher, context, (struct batcher_need){0}) != WIRE_OK) {
         if (head->asks) {
-            batcher_decide(batcher, context, request, NULL);
+            batcher_decide(batcher, context, request, nullptr);
         }
         return true;
     }
@@ -368,10 +368,10 @@ static const uint8_t *records_of(const struct staging *staging,
                                  const struct staging_request *staged)
 {
     if (staged != staging->placed) {
-        return staged->request.head.large ? NULL : staged->bytes;
+        return staged->request.head.large ? nullptr : staged->bytes;
     }
     if (!raft_accepts_proposals(context->raft)) {
-        return NULL; /* Entries of another leader may have overwritten the records. */
+        return nullptr; /* Entries of another leader may have overwritten the records. */
     }
     ASSERT(staging->placed_entry == log_slot(context->log, context->log->end_position));
     ASSERT(staged->request.head.first_sequence ==
@@ -394,7 +394,7 @@ static void release(struct batcher *batcher,
         bool is_decided = decide_frame(batcher, context, &frame, staged->request.address);
         ASSERT(is_decided);
     } else {
-        batcher_decide(batcher, context, &staged->request, order == ORDER_NEXT ? records : NULL);
+        batcher_decide(batcher, context, &staged->request, order == ORDER_NEXT ? records : nullptr);
     }
 }
 
@@ -406,7 +406,7 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
             batcher_cut(batcher, context);
         }
         struct staging_request *staged = staging_next(staging);
-        if (staged == NULL) {
+        if (staged == nullptr) {
             break;
         }
         const struct client_request *request = &staged->request;

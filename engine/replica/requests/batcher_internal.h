@@ -38,8 +38,8 @@ bool batcher_must_seal_first(const struct batcher *batcher,
 enum wire_status batcher_check_space(const struct batcher *batcher,
                                      const struct replica_context *context);
 
-/* The memory for an entry of `bytes` at the end of the log, or NULL if an old entry still needs it.
- * Evicts the request that is placed there. */
+/* The memory for an entry of `bytes` at the end of the log, or nullptr if an old entry still needs
+ * it. Evicts the request that is placed there. */
 uint8_t *
 batcher_reserve(struct batcher *batcher, const struct replica_context *context, uint32_t bytes);
 
@@ -64,8 +64,8 @@ void batcher_put_record(struct batcher *batcher,
  * request needs an empty entry. */
 struct batcher_need batcher_request_need(const struct wire_request *request);
 
-/* Decide about all records of a complete, checked request. `records` may be NULL if none is new, or
- * if this node accepts no requests now. For a placed request `records` is the entry that holds
+/* Decide about all records of a complete, checked request. `records` may be nullptr if none is new,
+ * or if this node accepts no requests now. For a placed request `records` is the entry that holds
  * them. For a large request, only the next portion is appended. */
 void batcher_decide(struct batcher *batcher,
                     const struct replica_context *context,

@@ -39,7 +39,7 @@ __attribute__((noinline)) bool batcher_put_portion(struct batcher *batcher)
     cutting->has_cut = true;
     batcher->body_bytes = portion_cut(&cutting->cutter, batcher->slot);
     if (batcher->body_bytes == 0) { /* An invalid request gets no reply. */
-        batcher->slot = NULL;
+        batcher->slot = nullptr;
         return false;
     }
     batcher->session_record_count = 1;
@@ -62,7 +62,7 @@ static bool must_wait(struct batcher *batcher, const struct replica_context *con
 static bool is_partly_used(const struct replica_context *context, const struct wire_request *head)
 {
     const struct session *session = sessions_find(context->sessions, head->session);
-    return session != NULL && session->epoch == head->epoch &&
+    return session != nullptr && session->epoch == head->epoch &&
            head->first_sequence < session->next_sequence &&
            session->next_sequence < head->first_sequence + head->record_count;
 }

@@ -58,7 +58,7 @@ void batcher_answer_when_committed(struct batcher *batcher,
                                    const struct replica_context *context,
                                    const struct batcher_run *run)
 {
-    uint64_t index = raft_last(context->raft).index + (batcher->slot != NULL ? 1 : 0);
+    uint64_t index = raft_last(context->raft).index + (batcher->slot != nullptr ? 1 : 0);
     if (index <= raft_commit_index(context->raft)) {
         batcher_answer(context, run);
         return;

@@ -145,8 +145,8 @@ bool offset_search_step(struct offset_search *search, const uint8_t *page, uint6
         return false;
     }
     if (number == 0) {
-        bool fits = entry_header_check(header, cluster) == NULL && header->position == position &&
-                    header->first_offset >= search->low.offset;
+        bool fits = entry_header_check(header, cluster) == nullptr &&
+                    header->position == position && header->first_offset >= search->low.offset;
         if (fits) {
             narrow(search, header);
         } else {

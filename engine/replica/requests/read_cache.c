@@ -49,9 +49,9 @@ static void want(struct read_cache *cache, struct read_io *io, uint64_t position
 struct read_io *read_cache_wanted(struct read_cache *cache, const struct replica_context *context)
 {
     if (LIKELY(cache->wanted_count == 0) || cache->reading_count == READS_IN_FLIGHT_MAX) {
-        return NULL;
+        return nullptr;
     }
-    struct read_io *oldest = NULL;
+    struct read_io *oldest = nullptr;
     for (uint32_t i = 0; i < READ_CACHE_IOS; i++) {
         struct read_io *io = io_of(cache, i);
         if (io->state != READ_IO_WANTED) {
@@ -62,7 +62,7 @@ struct read_io *read_cache_wanted(struct read_cache *cache, const struct replica
             io->bytes = 0;
             read_cache_started(cache, io);
             read_cache_arrived(cache, i);
-        } else if (oldest == NULL || io->ticket < oldest->ticket) {
+        } else if (oldest == nullptr || io->ticket < oldest->ticket) {
             oldest = io;
         }
     }
@@ -112,7 +112,7 @@ static void find_entries(struct read_block *block, const struct replica_context 
         uint32_t at = (uint32_t)(end->position - block->begin.position);
         const struct entry_header *header = entry_header_of(block->buffer + at);
         uint32_t entry_bytes = (uint32_t)header->pages * PAGE_BYTES;
-        if (entry_header_check(header, context->header.cluster) != NULL ||
+        if (entry_header_check(header, context->header.cluster) != nullptr ||
             header->position != end->position || header->first_offset != end->offset ||
             is_replaced(header, context->terms) ||
             end->position + entry_bytes > replica_context_settled_position(context)) {
@@ -130,7 +130,7 @@ static void find_entries(struct read_block *block, const struct replica_context 
 
 struct read_block *read_cache_find(struct read_cache *cache, uint64_t position)
 {
-    struct read_block *found = NULL;
+    struct read_block *found = nullptr;
     for (uint32_t i = 0; i < READ_BLOCKS; i++) {
         struct read_block *block = &cache->blocks[i];
         if (block->io.state == READ_IO_READY) {
@@ -138,7 +138,7 @@ struct read_block *read_cache_find(struct read_cache *cache, uint64_t position)
                 return block;
             }
             found = block->begin.position == position ? block : found; /* A damaged header. */
-        } else if (block->io.state != READ_IO_FREE && covers(block, position) && found == NULL) {
+        } else if (block->io.state != READ_IO_FREE && covers(block, position) && found == nullptr) {
             found = block;
         }
     }
@@ -149,8 +149,8 @@ struct read_block *read_cache_find(struct read_cache *cache, uint64_t position)
  * that waits may also take one whose stream has had its time. */
 static struct read_block *choose_victim(struct read_cache *cache, uint64_t now_ns, bool is_ahead)
 {
-    struct read_block *spare = NULL;
-    struct read_block *needed = NULL;
+    struct read_block *spare = nullptr;
+    struct read_block *needed = nullptr;
     for (uint32_t i = 0; i < READ_BLOCKS; i++) {
         struct read_block *block = &cache->blocks[i];
         if (block->io.waiter_count > 0 || read_io_is_pending(&block->io)) {
@@ -160,12 +160,12 @@ static struct read_block *choose_victim(struct read_cache *cache, uint64_t now_n
             return block;
         }
         if (!block->is_needed || now_ns - block->used_ns >= READ_STREAM_SILENCE_NS) {
-            spare = spare == NULL || block->used_ns < spare->used_ns ? block : spare;
+            spare = spare == nullptr || block->used_ns < spare->used_ns ? block : spare;
         } else if (!is_ahead && now_ns - block->loaded_ns >= READ_BLOCK_HOLD_NS) {
-            needed = needed == NULL || block->used_ns < needed->used_ns ? block : needed;
+            needed = needed == nullptr || block->used_ns < needed->used_ns ? block : needed;
         }
     }
-    return spare != NULL ? spare : needed;
+    return spare != nullptr ? spare : needed;
 }
 
 void read_cache_pass(struct read_cache *cache, uint64_t position)
@@ -197,7 +197,7 @@ static const struct read_block *block_before(const struct read_cache *cache, uin
             return block;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The size of a new block. The records of the one before it tell how much a short range needs. */
@@ -207,7 +207,7 @@ static uint32_t load_bytes(const struct replica_context *context,
 {
     uint64_t bytes = load->bytes_max;
     uint64_t record_count = load->end_offset - load->begin.offset;
-    if (before != NULL && before->end.offset > before->begin.offset && record_count < bytes) {
+    if (before != nullptr && before->end.offset > before->begin.offset && record_count < bytes) {
         uint64_t pages = ((before->end.position - before->begin.position) >> PAGE_SHIFT) *
                          record_count / (before->end.offset - before->begin.offset);
         uint64_t needed_bytes = pages * PAGE_BYTES + ENTRY_BYTES_MAX;
@@ -227,13 +227,13 @@ struct read_block *read_cache_load(struct read_cache *cache,
     ASSERT(load->bytes_max >= ENTRY_BYTES_MAX);
     ASSERT(load->bytes_max <= READ_BLOCK_BYTES);
     struct read_block *block = choose_victim(cache, context->now_ns, load->is_ahead);
-    if (block == NULL) {
-        return NULL;
+    if (block == nullptr) {
+        return nullptr;
     }
     const struct read_block *before = block_before(cache, load->begin.position);
     uint32_t bytes = load_bytes(context, load, before);
     uint32_t kept_bytes = 0;
-    if (before != NULL) {
+    if (before != nullptr) {
         /* It ends within the entry that this block begins with: do not read that part again. */
         uint32_t at = (uint32_t)(before->end.position - before->begin.position);
         kept_bytes = before->bytes - at;
@@ -244,7 +244,7 @@ struct read_block *read_cache_load(struct read_cache *cache,
         .io = {.buffer = block->buffer + kept_bytes,
                .number = block->io.number,
                .is_sequential = bytes == READ_BLOCK_BYTES,
-               .is_urgent = before != NULL && before->was_awaited},
+               .is_urgent = before != nullptr && before->was_awaited},
         .begin = load->begin,
         .end = load->begin,
         .bytes = bytes,
@@ -258,7 +258,7 @@ const uint8_t *read_block_entry(const struct read_block *block, uint64_t positio
 {
     ASSERT(block->io.state == READ_IO_READY);
     return position < block->end.position ? block->buffer + (position - block->begin.position)
-                                          : NULL;
+                                          : nullptr;
 }
 
 bool read_block_check(struct read_block *block, uint64_t position, uint64_t cluster)
@@ -266,7 +266,7 @@ bool read_block_check(struct read_block *block, uint64_t position, uint64_t clus
     uint64_t bit = page_bit(block, position);
     ASSERT((block->entry_pages & bit) != 0);
     if ((block->intact_pages & bit) == 0 &&
-        entry_check(read_block_entry(block, position), cluster) == NULL) {
+        entry_check(read_block_entry(block, position), cluster) == nullptr) {
         block->intact_pages |= bit;
     }
     return (block->intact_pages & bit) != 0;
@@ -332,7 +332,7 @@ struct read_search *read_cache_search(struct read_cache *cache, const struct off
             return slot;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void continue_search(struct read_cache *cache,

@@ -82,8 +82,8 @@ void read_cache_init(struct read_cache *cache, struct mem *mem);
 
 /* ---- For the replica ---- */
 
-/* The read to start next, or NULL. The replica calls read_cache_started() if the disk accepts it,
- * and read_cache_arrived() with its number when it has ended. */
+/* The read to start next, or nullptr. The replica calls read_cache_started() if the disk accepts
+ * it, and read_cache_arrived() with its number when it has ended. */
 struct read_io *read_cache_wanted(struct read_cache *cache, const struct replica_context *context);
 void read_cache_started(struct read_cache *cache, struct read_io *io);
 void read_cache_arrived(struct read_cache *cache, uint32_t number);
@@ -102,10 +102,10 @@ static inline bool read_io_is_pending(const struct read_io *io)
 }
 
 /* The block that has the entry at `position`, or else one that may have it once it is read, or
- * else NULL. */
+ * else nullptr. */
 struct read_block *read_cache_find(struct read_cache *cache, uint64_t position);
 
-/* Begin to read a block. The entry at `load->begin` is committed and durable. Returns NULL if no
+/* Begin to read a block. The entry at `load->begin` is committed and durable. Returns nullptr if no
  * block may be replaced now. */
 struct read_block *read_cache_load(struct read_cache *cache,
                                    const struct replica_context *context,
@@ -119,7 +119,7 @@ void read_cache_pass(struct read_cache *cache, uint64_t position);
 uint64_t read_cache_release_ns(const struct read_cache *cache, uint64_t now_ns);
 
 /* The entry at `position` of a ready block that read_cache_find() returned. Only its header is
- * checked. Returns NULL if that is damaged. */
+ * checked. Returns nullptr if that is damaged. */
 const uint8_t *read_block_entry(const struct read_block *block, uint64_t position);
 
 /* Whether the rest of that entry is intact too. */
@@ -136,8 +136,8 @@ bool read_cache_narrow(const struct read_cache *cache,
                        const struct log *log,
                        struct offset_search *search);
 
-/* Carry out a search whose first page is chosen. It goes on while it has a waiter. Returns NULL if
- * too many are in flight. */
+/* Carry out a search whose first page is chosen. It goes on while it has a waiter. Returns nullptr
+ * if too many are in flight. */
 struct read_search *read_cache_search(struct read_cache *cache, const struct offset_search *search);
 
 #endif

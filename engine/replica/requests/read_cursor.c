@@ -16,8 +16,8 @@ struct pack_call {
     struct read_cache *cache;
     const struct replica_context *context;
     bool may_load;
-    const uint8_t *entry;     /* The bytes of cursor->entry; NULL: its header is damaged. */
-    struct read_block *block; /* Where they are; NULL: in the log's memory. */
+    const uint8_t *entry;     /* The bytes of cursor->entry; nullptr: its header is damaged. */
+    struct read_block *block; /* Where they are; nullptr: in the log's memory. */
     enum read_stop stop;      /* Why a function has returned false. */
 };
 
@@ -29,10 +29,10 @@ struct read_cursor read_cursor_at(uint64_t offset, uint32_t skip, uint64_t end_o
 
 void read_cursor_release(struct read_cursor *cursor)
 {
-    if (cursor->awaited != NULL) {
+    if (cursor->awaited != nullptr) {
         ASSERT(cursor->awaited->waiter_count > 0);
         cursor->awaited->waiter_count--;
-        cursor->awaited = NULL;
+        cursor->awaited = nullptr;
     }
 }
 
@@ -46,7 +46,7 @@ static bool stop(struct pack_call *call, enum read_stop reason)
 
 static bool await(struct pack_call *call, struct read_io *io)
 {
-    ASSERT(call->cursor->awaited == NULL);
+    ASSERT(call->cursor->awaited == nullptr);
     call->cursor->awaited = io;
     io->waiter_count++;
     return stop(call, READ_STOP_DISK);
@@ -79,7 +79,7 @@ static struct offset_search bounded_search(const struct read_cursor *cursor,
         search.high = (struct log_point){indexed.position, indexed.first_offset};
     }
     const struct log_entry *known = log_entry(log, log->known_index);
-    if (known != NULL && known->position < search.high.position) {
+    if (known != nullptr && known->position < search.high.position) {
         search.high = (struct log_point){known->position, known->first_offset};
     }
     return search;
@@ -116,8 +116,8 @@ static bool run_search(struct pack_call *call, struct offset_search *search)
     if (!offset_search_next(search)) {
         return seek_to(call->cursor, search->low);
     }
-    struct read_search *started = call->may_load ? read_cache_search(call->cache, search) : NULL;
-    return started == NULL ? stop(call, READ_STOP_CACHE) : await(call, &started->io);
+    struct read_search *started = call->may_load ? read_cache_search(call->cache, search) : nullptr;
+    return started == nullptr ? stop(call, READ_STOP_CACHE) : await(call, &started->io);
 }
 
 /* Move the cursor near its record. */
@@ -156,18 +156,19 @@ static bool fetch(struct pack_call *call)
     const struct read_cursor *cursor = call->cursor;
     const struct replica_context *context = call->context;
     uint64_t position = cursor->entry.position;
-    call->block = NULL;
+    call->block = nullptr;
     if (position >= context->log->resident_position) {
         /* Only a wrong entry from the disk can lead beyond the committed ones. */
-        call->entry = position < context->commit_position ? log_slot(context->log, position) : NULL;
+        call->entry =
+            position < context->commit_position ? log_slot(context->log, position) : nullptr;
         return true;
     }
     if (position >= replica_context_settled_position(context)) {
-        call->entry = NULL;
+        call->entry = nullptr;
         return true;
     }
     struct read_block *block = read_cache_find(call->cache, position);
-    if (block == NULL && call->may_load) {
+    if (block == nullptr && call->may_load) {
         const struct read_load load = {
             .begin = cursor->entry,
             .end_offset = cursor->end_offset,
@@ -175,7 +176,7 @@ static bool fetch(struct pack_call *call)
         };
         block = read_cache_load(call->cache, context, &load);
     }
-    if (block == NULL) {
+    if (block == nullptr) {
         return stop(call, READ_STOP_CACHE);
     }
     if (read_io_is_pending(&block->io)) {
@@ -191,7 +192,7 @@ static bool fetch(struct pack_call *call)
  * entry of an older term in its place. */
 static bool is_expected(const struct read_cursor *cursor, const uint8_t *entry)
 {
-    if (entry == NULL) {
+    if (entry == nullptr) {
         return false;
     }
     const struct entry_header *header = entry_header_of(entry);
@@ -203,7 +204,7 @@ static bool is_expected(const struct read_cursor *cursor, const uint8_t *entry)
 static void note_damage(struct pack_call *call)
 {
     damaged_ranges_note(call->context->damaged_ranges, call->cursor->entry.position);
-    if (call->block != NULL) {
+    if (call->block != nullptr) {
         read_block_drop(call->block);
     }
 }
@@ -216,8 +217,8 @@ static bool stop_at_damage(struct pack_call *call)
 
 static bool is_intact(const struct pack_call *call)
 {
-    return call->block == NULL || read_block_check(call->block, call->cursor->entry.position,
-                                                   call->context->header.cluster);
+    return call->block == nullptr || read_block_check(call->block, call->cursor->entry.position,
+                                                      call->context->header.cluster);
 }
 
 static void pass_entry(struct pack_call *call)
@@ -227,7 +228,7 @@ static void pass_entry(struct pack_call *call)
     cursor->entry.position += (uint64_t)header->pages * PAGE_BYTES;
     cursor->entry.offset += header->record_count;
     cursor->body_offset = 0;
-    if (call->block != NULL && cursor->entry.position == call->block->end.position) {
+    if (call->block != nullptr && cursor->entry.position == call->block->end.position) {
         call->block->is_needed = false;
         cursor->has_passed_block = true;
     }
@@ -287,7 +288,7 @@ static struct portion_point point_in_batch(const struct read_cursor *cursor)
 static bool has_valid_head(const struct pack_call *call)
 {
     return is_expected(call->cursor, call->entry) &&
-           (call->block == NULL ||
+           (call->block == nullptr ||
             read_block_check_head(call->block, call->cursor->entry.position));
 }
 
@@ -301,7 +302,7 @@ static bool find_portion(struct pack_call *call)
             return stop_at_damage(call);
         }
         const struct portion *portion = portion_of(call->entry);
-        if (portion != NULL && portion_point_is_before(point, portion->end)) {
+        if (portion != nullptr && portion_point_is_before(point, portion->end)) {
             bool belongs = portion->first_position == cursor->batch.first_position &&
                            !portion_point_is_before(point, portion->begin);
             return (belongs && is_intact(call)) || stop_at_damage(call);
@@ -332,7 +333,7 @@ static void
 resume(struct read_cursor *cursor, const struct read_cache *cache, const struct log *log)
 {
     const struct read_io *io = cursor->awaited;
-    if (io != NULL && io->number >= READ_BLOCKS && !read_io_is_pending(io)) {
+    if (io != nullptr && io->number >= READ_BLOCKS && !read_io_is_pending(io)) {
         const struct offset_search *search = &cache->searches[io->number - READ_BLOCKS].search;
         cursor->has_older |= search->low_time_ns != 0;
         (void)seek_to(cursor, search->low);
@@ -479,7 +480,7 @@ static bool pack_portion(struct pack_call *call, uint64_t end_offset, struct rea
  * complete. */
 static bool pack_entry(struct pack_call *call, uint64_t end_offset, struct read_packing *packing)
 {
-    ASSERT(call->entry != NULL); /* Only a search by time ends without an entry. */
+    ASSERT(call->entry != nullptr); /* Only a search by time ends without an entry. */
     struct read_cursor *cursor = call->cursor;
     const struct entry_header *header = entry_header_of(call->entry);
     if (packing->record_count > 0 && header->term != packing->term) {
@@ -487,8 +488,8 @@ static bool pack_entry(struct pack_call *call, uint64_t end_offset, struct read_
     }
     if (cursor->body_offset == 0) {
         const struct portion *portion = portion_of(call->entry);
-        uint64_t offset = header->first_offset + (portion != NULL ? portion->count : 0);
-        if (portion != NULL && cursor->offset < offset) {
+        uint64_t offset = header->first_offset + (portion != nullptr ? portion->count : 0);
+        if (portion != nullptr && cursor->offset < offset) {
             return packing->takes_large ? enter_batch(call, portion) : stop(call, READ_STOP_LARGE);
         }
         enter_body(cursor, call->entry, offset);
@@ -557,10 +558,10 @@ void read_cursor_look_ahead(const struct read_cursor *cursor,
             return;
         }
         struct read_block *block = read_cache_find(cache, load.begin.position);
-        if (block == NULL && may_load) {
+        if (block == nullptr && may_load) {
             block = read_cache_load(cache, context, &load);
         }
-        if (block == NULL) {
+        if (block == nullptr) {
             return;
         }
         block->is_needed = true;
@@ -577,7 +578,7 @@ void read_cursor_leave(const struct read_cursor *cursor, struct read_cache *cach
     uint64_t position = cursor->entry.position;
     for (uint32_t i = 0; cursor->is_near && i <= READ_AHEAD_BLOCKS; i++) {
         struct read_block *block = read_cache_find(cache, position);
-        if (block == NULL) {
+        if (block == nullptr) {
             return;
         }
         block->is_needed = false;

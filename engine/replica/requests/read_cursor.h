@@ -38,7 +38,7 @@ struct read_cursor {
     bool has_passed_block;     /* The read is long, so it gets larger blocks. */
     bool seeks_last_portion;   /* It has begun a search after a block of portions. */
     uint64_t damaged_position; /* Of the last damaged header that it met; UINT64_MAX: none. */
-    struct read_io *awaited;   /* The block or search whose waiter it is, or NULL. */
+    struct read_io *awaited;   /* The block or search whose waiter it is, or nullptr. */
     struct read_batch batch;
 };
 

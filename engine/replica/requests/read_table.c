@@ -27,14 +27,15 @@ static struct active_read **bucket_of(const struct read_table *table, uint64_t h
 
 struct active_read *read_table_find(const struct read_table *table, const struct active_read *key)
 {
-    for (struct active_read *read = *bucket_of(table, key->hash); read != NULL; read = read->next) {
+    for (struct active_read *read = *bucket_of(table, key->hash); read != nullptr;
+         read = read->next) {
         if (read->kind == key->kind && read->client.incarnation == key->client.incarnation &&
             nic_address_equal(read->client.address, key->client.address) &&
             (key->kind == READ_STREAM || read->client.token == key->client.token)) {
             return read;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct read_list *timers_of(struct read_table *table, const struct active_read *read)
@@ -82,10 +83,10 @@ read_table_add(struct read_table *table, const struct active_read *read, uint64_
     bool is_single = read->kind == READ_SINGLE;
     if (table->count == ACTIVE_READS_MAX ||
         (is_single && table->single_count == SINGLE_READS_MAX)) {
-        return NULL;
+        return nullptr;
     }
     struct active_read *added = table->free;
-    if (added != NULL) {
+    if (added != nullptr) {
         table->free = added->next;
     } else {
         added = &table->reads[table->touched_count++];
@@ -103,7 +104,7 @@ read_table_add(struct read_table *table, const struct active_read *read, uint64_
 
 void read_table_remove(struct read_table *table, struct active_read *read)
 {
-    ASSERT(read->cursor.awaited == NULL);
+    ASSERT(read->cursor.awaited == nullptr);
     struct active_read **link = bucket_of(table, read->hash);
     while (*link != read) {
         link = &(*link)->next;
@@ -121,21 +122,22 @@ static struct active_read *next_to_expire(const struct read_table *table)
 {
     struct active_read *single = TAILQ_FIRST(&table->single_timers);
     struct active_read *stream = TAILQ_FIRST(&table->stream_timers);
-    return single == NULL || (stream != NULL && stream->expires_ns < single->expires_ns) ? stream
-                                                                                         : single;
+    return single == nullptr || (stream != nullptr && stream->expires_ns < single->expires_ns)
+               ? stream
+               : single;
 }
 
 uint64_t read_table_deadline_ns(const struct read_table *table)
 {
     const struct active_read *read = next_to_expire(table);
-    return read == NULL ? UINT64_MAX : read->expires_ns;
+    return read == nullptr ? UINT64_MAX : read->expires_ns;
 }
 
 struct active_read *read_table_expired(struct read_table *table, uint64_t now_ns)
 {
     struct active_read *read = next_to_expire(table);
-    if (read == NULL || now_ns < read->expires_ns) {
-        return NULL;
+    if (read == nullptr || now_ns < read->expires_ns) {
+        return nullptr;
     }
     stop_timer(table, read);
     return read;

@@ -77,11 +77,12 @@ struct read_table {
 uint64_t read_table_memory_bytes(void);
 void read_table_init(struct read_table *table, struct mem *mem);
 
-/* The read with the kind, hash and client of `key`, or NULL. The token of a READ_STREAM may
+/* The read with the kind, hash and client of `key`, or nullptr. The token of a READ_STREAM may
  * differ. */
 struct active_read *read_table_find(const struct read_table *table, const struct active_read *key);
 
-/* Add a copy of `read` to READ_QUEUE_CLIENT, and start its timer. Returns NULL if there is no room.
+/* Add a copy of `read` to READ_QUEUE_CLIENT, and start its timer. Returns nullptr if there is no
+ * room.
  */
 struct active_read *
 read_table_add(struct read_table *table, const struct active_read *read, uint64_t now_ns);
@@ -108,7 +109,7 @@ void read_table_renew(struct read_table *table, struct active_read *read, uint64
 /* When the next timer ends; UINT64_MAX: none runs. */
 uint64_t read_table_deadline_ns(const struct read_table *table);
 
-/* Stop a timer that has ended, and return its read. Returns NULL if there is none. */
+/* Stop a timer that has ended, and return its read. Returns nullptr if there is none. */
 struct active_read *read_table_expired(struct read_table *table, uint64_t now_ns);
 
 #endif

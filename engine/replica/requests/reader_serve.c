@@ -175,7 +175,7 @@ static uint32_t serve_queue(struct reader *reader,
     uint32_t used = 0;
     struct active_read *read;
     while (used < budget && outbox_has_room(context->outbox, used > 0) &&
-           (read = read_table_first(&reader->table, queue)) != NULL) {
+           (read = read_table_first(&reader->table, queue)) != nullptr) {
         uint32_t cost = take_turn(reader, context, read, budget - used);
         if (cost == 0) {
             break;
@@ -190,7 +190,7 @@ static uint32_t serve_queue(struct reader *reader,
 static void wake_for_disk(struct read_table *table)
 {
     struct active_read *next = read_table_first(table, READ_QUEUE_DISK);
-    for (struct active_read *read = next; read != NULL; read = next) {
+    for (struct active_read *read = next; read != nullptr; read = next) {
         next = read_table_next(read);
         if (!read_io_is_pending(read->cursor.awaited)) {
             read_table_move(table, read, READ_QUEUE_TURN);
@@ -209,10 +209,10 @@ static void wake_for_commit(struct reader *reader, const struct replica_context 
     }
     for (uint32_t i = 0; i < READ_WAKES_PER_POLL && reader->wake_count > 0; i++) {
         struct active_read *read = read_table_first(table, READ_QUEUE_COMMIT);
-        reader->wake_count = read == NULL ? 0 : reader->wake_count - 1;
-        if (read != NULL && read->cursor.offset < context->committed_offset) {
+        reader->wake_count = read == nullptr ? 0 : reader->wake_count - 1;
+        if (read != nullptr && read->cursor.offset < context->committed_offset) {
             reader_schedule(reader, context, read, READ_STOP_FRAME);
-        } else if (read != NULL) {
+        } else if (read != nullptr) {
             uint64_t offset = read->cursor.offset;
             reader->wake_offset = min_u64(offset, reader->wake_offset);
             read_table_move(table, read, READ_QUEUE_COMMIT);
@@ -224,7 +224,7 @@ static void wake_for_commit(struct reader *reader, const struct replica_context 
 static void wake_due(struct read_table *table, enum read_queue queue, uint64_t now_ns)
 {
     struct active_read *read;
-    while ((read = read_table_first(table, queue)) != NULL && read->due_ns <= now_ns) {
+    while ((read = read_table_first(table, queue)) != nullptr && read->due_ns <= now_ns) {
         read_table_move(table, read, READ_QUEUE_TURN);
     }
 }
@@ -235,7 +235,7 @@ static uint32_t expire(struct reader *reader, const struct replica_context *cont
     uint32_t count = 0;
     struct active_read *read;
     while (count < READ_FRAMES_PER_POLL &&
-           (read = read_table_expired(&reader->table, context->now_ns)) != NULL) {
+           (read = read_table_expired(&reader->table, context->now_ns)) != nullptr) {
         if (read->kind != READ_SINGLE) {
             reader_end(reader, read);
         } else if (read->queue == READ_QUEUE_CACHE) {
@@ -295,7 +295,7 @@ uint64_t reader_deadline_ns(const struct reader *reader, const struct replica_co
     }
     uint64_t deadline_ns = read_table_deadline_ns(table);
     const struct active_read *paced = read_table_first(table, READ_QUEUE_PACE);
-    if (paced != NULL && paced->due_ns < deadline_ns) {
+    if (paced != nullptr && paced->due_ns < deadline_ns) {
         deadline_ns = paced->due_ns;
     }
     if (!reader_may_load(reader) && reader->cache_due_ns < deadline_ns) {

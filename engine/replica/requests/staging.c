@@ -86,7 +86,7 @@ struct staging_request *staging_find(const struct staging *staging,
                                      const struct client_request *request)
 {
     struct staging_request *staged = LIST_FIRST(bucket_of(staging, request));
-    while (staged != NULL &&
+    while (staged != nullptr &&
            (staged->request.token != request->token || !is_same_sender(&staged->request, request) ||
             staged->request.is_frame != request->is_frame)) {
         staged = LIST_NEXT(staged, link);
@@ -116,8 +116,8 @@ void staging_touch(struct staging_request *staged, uint64_t now_ns)
 
 static void free_slot(struct staging *staging, struct staging_request *staged)
 {
-    if (staged->upload != NULL) {
-        staged->upload->owner = NULL;
+    if (staged->upload != nullptr) {
+        staged->upload->owner = nullptr;
     } else if (staged->is_in_line) {
         TAILQ_REMOVE(&staging->line, staged, in_line);
     }
@@ -125,7 +125,7 @@ static void free_slot(struct staging *staging, struct staging_request *staged)
     LIST_INSERT_HEAD(&staged->pool->freed, staged, link);
     staged->pool->used_count--;
     staging->count--;
-    staging->placed = staging->placed == staged ? NULL : staging->placed;
+    staging->placed = staging->placed == staged ? nullptr : staging->placed;
 }
 
 void staging_remove(struct staging *staging, struct staging_request *staged)
@@ -136,7 +136,7 @@ void staging_remove(struct staging *staging, struct staging_request *staged)
 
 void staging_reset(struct staging *staging)
 {
-    if (staging->cut != NULL) {
+    if (staging->cut != nullptr) {
         staging_end_cut(staging);
     }
     while (staging->ready_count > 0) {
@@ -157,7 +157,7 @@ static bool remove_silent(struct staging *staging,
                           bool is_ahead,
                           uint64_t now_ns)
 {
-    bool is_silent = staged != NULL &&
+    bool is_silent = staged != nullptr &&
                      now_ns - staged->updated_ns >= (is_ahead ? STAGING_HOLD_NS : STAGING_IDLE_NS);
     if (is_silent) {
         staging_remove(staging, staged);
@@ -169,7 +169,7 @@ static struct staging_request *take_slot(struct staging_pool *pool)
 {
     struct staging_request *staged = LIST_FIRST(&pool->freed);
     ASSERT(pool->used_count < pool->slot_count);
-    if (staged != NULL) {
+    if (staged != nullptr) {
         LIST_REMOVE(staged, link);
     } else {
         staged = &pool->slots[pool->used_count];
@@ -190,7 +190,7 @@ static uint64_t share_bytes(const struct wire_request *head)
 struct neighbours {
     uint32_t count;
     uint64_t turn; /* The turn of the request begins after those of its sender's earlier records. */
-    struct staging_request *oldest; /* Of those that are not ready; NULL: there is none. */
+    struct staging_request *oldest; /* Of those that are not ready; nullptr: there is none. */
 };
 
 static struct neighbours neighbours_of(const struct staging *staging,
@@ -198,7 +198,7 @@ static struct neighbours neighbours_of(const struct staging *staging,
 {
     struct neighbours found = {.turn = staging->turn};
     struct staging_request *other = LIST_FIRST(bucket_of(staging, request));
-    for (; other != NULL; other = LIST_NEXT(other, link)) {
+    for (; other != nullptr; other = LIST_NEXT(other, link)) {
         found.count++;
         found.oldest = other->state != STAGED_READY ? other : found.oldest;
         if (is_same_sender(&other->request, request) && other->turn > found.turn &&
@@ -231,12 +231,12 @@ struct staging_request *staging_begin(struct staging *staging,
     uint32_t quarters = is_ahead ? 3 : 4;
     if (pool->used_count >= pool->slot_count / 4 * quarters &&
         !remove_silent(staging, TAILQ_FIRST(&pool->waiting), is_ahead, now_ns)) {
-        return NULL;
+        return nullptr;
     }
     const struct neighbours neighbours = neighbours_of(staging, request);
     if (neighbours.count >= BUCKET_REQUESTS_MAX / 4 * quarters &&
         !remove_silent(staging, neighbours.oldest, is_ahead, now_ns)) {
-        return NULL;
+        return nullptr;
     }
     struct staging_request *staged = take_slot(pool);
     *staged = (struct staging_request){.request = *request,
@@ -310,14 +310,14 @@ void staging_serve_next(struct staging *staging)
 
 const struct staging_request *staging_cut_next(struct staging *staging)
 {
-    ASSERT(staging->cut == NULL);
+    ASSERT(staging->cut == nullptr);
     staging->cut = give_turn(staging);
     return staging->cut;
 }
 
 void staging_park_next(struct staging *staging)
 {
-    ASSERT(staging->cut != NULL);
+    ASSERT(staging->cut != nullptr);
     struct staging_request *staged = take_next(staging);
     TAILQ_INSERT_TAIL(&staging->parked, staged, waiting);
 }
@@ -325,9 +325,9 @@ void staging_park_next(struct staging *staging)
 void staging_end_cut(struct staging *staging)
 {
     free_slot(staging, staging->cut);
-    staging->cut = NULL;
+    staging->cut = nullptr;
     struct staging_request *staged = TAILQ_FIRST(&staging->parked);
-    for (; staged != NULL; staged = TAILQ_NEXT(staged, waiting)) {
+    for (; staged != nullptr; staged = TAILQ_NEXT(staged, waiting)) {
         put_in_order(staging, staged);
     }
     TAILQ_INIT(&staging->parked);
@@ -344,7 +344,7 @@ void staging_resume(struct staging *staging, const struct client_request *decide
 {
     uint64_t end = decided->head.first_sequence + decided->head.record_count;
     struct staging_request *next = LIST_FIRST(bucket_of(staging, decided));
-    while (next != NULL) {
+    while (next != nullptr) {
         struct staging_request *staged = next;
         next = LIST_NEXT(staged, link);
         if (staged->state != STAGED_AHEAD) {
@@ -373,10 +373,10 @@ bool staging_hold_frame(struct staging *staging,
         .is_frame = true,
     };
     struct staging_request *staged = staging_find(staging, &request);
-    if (staged == NULL) {
+    if (staged == nullptr) {
         staged = staging_begin(staging, &request, false, now_ns);
     }
-    if (staged == NULL) {
+    if (staged == nullptr) {
         return false;
     }
     memcpy(staged->bytes, frame, sizeof *frame);
@@ -394,7 +394,7 @@ uint64_t staging_received_end(const struct staging *staging,
     while (has_advanced) { /* Each pass but the last leaves one request behind for good. */
         has_advanced = false;
         const struct staging_request *staged = LIST_FIRST(bucket_of(staging, sender));
-        for (; staged != NULL; staged = LIST_NEXT(staged, link)) {
+        for (; staged != nullptr; staged = LIST_NEXT(staged, link)) {
             const struct wire_request *head = &staged->request.head;
             uint64_t end = head->first_sequence + head->record_count;
             if (staged->state != STAGED_PARTIAL && head->session == sender->head.session &&
@@ -411,7 +411,7 @@ uint64_t staging_received_end(const struct staging *staging,
 bool staging_was_overtaken(const struct staging *staging, const struct client_request *request)
 {
     const struct staging_request *later = LIST_FIRST(bucket_of(staging, request));
-    for (; later != NULL; later = LIST_NEXT(later, link)) {
+    for (; later != nullptr; later = LIST_NEXT(later, link)) {
         if (later->has_receipt && is_same_sender(&later->request, request) &&
             later->request.head.first_sequence > request->head.first_sequence) {
             return true;

@@ -49,7 +49,7 @@ enum staged_state {
 
 /* The buffer of a large request. */
 struct upload {
-    struct staging_request *owner; /* NULL: it is free. */
+    struct staging_request *owner; /* nullptr: it is free. */
     uint8_t *bytes;                /* LARGE_BATCH_BYTES_MAX. */
     uint32_t first_missing;        /* The number of a fragment. */
     uint32_t asked_end; /* Of the last receipt that showed a gap, in bytes; 0: none is open. */
@@ -98,9 +98,9 @@ struct staging {
     struct staging_request **ready; /* A heap, by turn. */
     struct staging_list *buckets;   /* By client. */
     struct staging_pool pools[STAGING_SIZES];
-    struct staging_request *placed; /* NULL: no request is placed. */
+    struct staging_request *placed; /* nullptr: no request is placed. */
     uint8_t *placed_entry;
-    struct staging_request *cut; /* NULL: no request is cut. */
+    struct staging_request *cut; /* nullptr: no request is cut. */
     TAILQ_HEAD(, staging_request) parked;
     TAILQ_HEAD(, staging_request) line;
     struct upload *uploads; /* UPLOADS_MAX. */
@@ -112,11 +112,11 @@ void staging_init(struct staging *staging, struct mem *mem);
 /* Discard all requests. */
 void staging_reset(struct staging *staging);
 
-/* The slot of the request with this sender and token, or NULL. */
+/* The slot of the request with this sender and token, or nullptr. */
 struct staging_request *staging_find(const struct staging *staging,
                                      const struct client_request *request);
 
-/* Give a request a slot. Returns NULL if there is none. Requests that must wait for earlier ones
+/* Give a request a slot. Returns nullptr if there is none. Requests that must wait for earlier ones
  * get only three quarters of the slots, so that they cannot keep those earlier ones out. */
 struct staging_request *staging_begin(struct staging *staging,
                                       const struct client_request *request,
@@ -153,10 +153,10 @@ void staging_remove(struct staging *staging, struct staging_request *staged);
 /* Let a complete request wait for its turn. */
 void staging_make_ready(struct staging *staging, struct staging_request *staged);
 
-/* The ready request whose turn is next, or NULL. */
+/* The ready request whose turn is next, or nullptr. */
 static inline struct staging_request *staging_next(const struct staging *staging)
 {
-    return staging->ready_count > 0 ? staging->ready[0] : NULL;
+    return staging->ready_count > 0 ? staging->ready[0] : nullptr;
 }
 
 /* That request gets its turn, and is removed. */
@@ -197,7 +197,7 @@ bool staging_was_overtaken(const struct staging *staging, const struct client_re
 void staging_note_sender(struct staging *staging, struct staging_request *staged, uint64_t now_ns);
 
 /* Give the first request in line a buffer that is free, or whose sender is silent. Returns that
- * request, or NULL. */
+ * request, or nullptr. */
 const struct staging_request *staging_grant(struct staging *staging, uint64_t now_ns);
 
 /* Like staging_put(). A request without a buffer drops the fragments. */

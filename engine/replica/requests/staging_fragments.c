@@ -16,7 +16,7 @@ static bool has_no_gap(const struct staging_request *staged)
 
 void staging_place(struct staging *staging, struct staging_request *staged, uint8_t *entry)
 {
-    ASSERT(staging->placed == NULL);
+    ASSERT(staging->placed == nullptr);
     ASSERT(staged->received_bytes == 0);
     staging->placed = staged;
     staging->placed_entry = entry;
@@ -25,14 +25,14 @@ void staging_place(struct staging *staging, struct staging_request *staged, uint
 void staging_evict(struct staging *staging)
 {
     const struct staging_request *staged = staging->placed;
-    if (staged == NULL) {
+    if (staged == nullptr) {
         return;
     }
     /* Unless fragments are missing, the received bytes are the first ones. */
     bool is_prefix = staged->last_bytes == 0 && has_no_gap(staged);
     entry_body_read(staging->placed_entry, 0, staged->bytes,
                     is_prefix ? staged->received_bytes : staged->request.head.request_bytes);
-    staging->placed = NULL;
+    staging->placed = nullptr;
 }
 
 bool staging_has_head(const struct staging_request *staged, const struct wire_request *head)
@@ -105,7 +105,7 @@ bool staging_check(const struct staging *staging, const struct staging_request *
     }
     uint32_t end = 0;
     struct record_run run;
-    return entry_run_check(staging->placed_entry, head->request_bytes, &end, &run) == NULL &&
+    return entry_run_check(staging->placed_entry, head->request_bytes, &end, &run) == nullptr &&
            end == head->request_bytes && run.count == head->record_count &&
            run.first.kind == RECORD_APPEND && run.first.session == head->session &&
            run.first.sequence == head->first_sequence;

@@ -24,7 +24,7 @@ void staging_note_sender(struct staging *staging, struct staging_request *staged
         max_u64(min_u64(now_ns - staged->heard_ns, ROUND_TRIP_MAX_NS), staged->pause_ns);
     staged->heard_ns = now_ns;
     staging_touch(staged, now_ns);
-    if (staged->upload == NULL && !staged->is_in_line) {
+    if (staged->upload == nullptr && !staged->is_in_line) {
         TAILQ_INSERT_TAIL(&staging->line, staged, in_line);
         staged->is_in_line = true;
     }
@@ -39,7 +39,7 @@ static void leave_line(struct staging *staging, struct staging_request *staged)
 /* The request keeps its slot. If its sender returns, the pause shows how slow that is. */
 static void take_buffer(struct staging_request *staged)
 {
-    staged->upload = NULL;
+    staged->upload = nullptr;
     staged->state = STAGED_PARTIAL;
     staged->fragment_bytes = 0;
     staged->last_bytes = 0;
@@ -49,12 +49,12 @@ static struct staging_request *first_in_line(struct staging *staging, uint64_t n
 {
     for (uint32_t i = 0; i < DEPARTURES_MAX; i++) {
         struct staging_request *first = TAILQ_FIRST(&staging->line);
-        if (first == NULL || !is_silent(first, STAGING_LINE_NS, now_ns)) {
+        if (first == nullptr || !is_silent(first, STAGING_LINE_NS, now_ns)) {
             return first;
         }
         leave_line(staging, first);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A request that is ready needs its sender no more. While there is one, the log is the limit and a
@@ -64,19 +64,19 @@ static struct upload *find_buffer(struct staging *staging, uint64_t now_ns)
     uint64_t least_ns = STAGING_IDLE_NS;
     for (uint32_t i = 0; i < UPLOADS_MAX; i++) {
         struct upload *upload = &staging->uploads[i];
-        if (upload->owner == NULL) {
+        if (upload->owner == nullptr) {
             return upload;
         }
         least_ns = upload->owner->state == STAGED_READY ? STAGING_LINE_NS : least_ns;
     }
-    struct upload *silent = NULL;
+    struct upload *silent = nullptr;
     for (uint32_t i = 0; i < UPLOADS_MAX; i++) {
         const struct staging_request *owner = staging->uploads[i].owner;
         if (owner->state != STAGED_READY && is_silent(owner, least_ns, now_ns)) {
             silent = owner->upload;
         }
     }
-    if (silent != NULL) {
+    if (silent != nullptr) {
         take_buffer(silent->owner);
     }
     return silent;
@@ -85,9 +85,9 @@ static struct upload *find_buffer(struct staging *staging, uint64_t now_ns)
 const struct staging_request *staging_grant(struct staging *staging, uint64_t now_ns)
 {
     struct staging_request *staged = first_in_line(staging, now_ns);
-    struct upload *upload = staged != NULL ? find_buffer(staging, now_ns) : NULL;
-    if (upload == NULL) {
-        return NULL;
+    struct upload *upload = staged != nullptr ? find_buffer(staging, now_ns) : nullptr;
+    if (upload == nullptr) {
+        return nullptr;
     }
     leave_line(staging, staged);
     *upload = (struct upload){.owner = staged, .bytes = upload->bytes};
@@ -107,7 +107,7 @@ bool staging_upload(struct staging_request *staged, const struct wire_frame *fra
     const uint32_t bytes = frame->payload_bytes;
     struct upload *upload = staged->upload;
     ASSERT(head->offset + (1 + frame->successor_count) * bytes <= LARGE_BATCH_BYTES_MAX);
-    if (upload == NULL || staged->state != STAGED_PARTIAL) {
+    if (upload == nullptr || staged->state != STAGED_PARTIAL) {
         return false;
     }
     if (head->offset + bytes == head->request_bytes) {
@@ -133,8 +133,8 @@ struct wire_receipt staging_describe_upload(const struct staging_request *staged
     const struct upload *upload = staged->upload;
     struct wire_receipt receipt = {.session = staged->request.head.session,
                                    .has_last = staged->last_bytes > 0,
-                                   .is_in_line = upload == NULL};
-    if (upload != NULL) {
+                                   .is_in_line = upload == nullptr};
+    if (upload != nullptr) {
         const uint64_t *words = &upload->arrived[upload->first_missing / 64];
         uint32_t shift = upload->first_missing % 64;
         receipt.first_missing = (uint16_t)upload->first_missing;
@@ -147,7 +147,7 @@ uint32_t staging_receipt_due(struct staging_request *staged, const struct wire_f
 {
     struct upload *upload = staged->upload;
     const uint32_t own_end = frame->request.asks ? frame->request.offset + frame->payload_bytes : 0;
-    if (upload == NULL) {
+    if (upload == nullptr) {
         return own_end;
     }
     const uint32_t end = max_u32(own_end, upload->asked_end);

@@ -67,5 +67,5 @@ const struct log_start *replica_freeing_start(const struct replica *r, uint64_t 
     uint64_t segment_bytes = max_u64(replica_largest_peer_segment(r), replicated->segment_bytes);
     uint64_t last_byte = position - position % segment_bytes + segment_bytes - 1;
     const struct log_start *next = replicated_boundary_above(replicated, last_byte);
-    return next != NULL ? next : replicated_boundary_above(replicated, position);
+    return next != nullptr ? next : replicated_boundary_above(replicated, position);
 }

@@ -110,7 +110,7 @@ uint64_t replica_aged_position(const struct replica *r, uint64_t age_ns);
 uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t slot);
 /* The largest segment size that a peer has reported, also one that is down now; 0: none. */
 uint64_t replica_largest_peer_segment(const struct replica *r);
-/* The first start that frees a segment of every log that begins at `position`, or NULL. */
+/* The first start that frees a segment of every log that begins at `position`, or nullptr. */
 const struct log_start *replica_freeing_start(const struct replica *r, uint64_t position);
 /* Whether the incarnation that follows this leader at `slot` has reported. */
 bool replica_peer_has_reported(const struct replica *r, uint32_t slot);

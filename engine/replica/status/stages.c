@@ -80,7 +80,7 @@ static inline void end_stages(struct replica *r,
         struct stage_times *times = &r->status->times[next % STAGE_ENTRIES];
         /* Only entries with records of clients are timed. */
         uint64_t begin_ns = times->index == next ? end_stage(r, times, stage, now_ns) : 0;
-        if (trace != NULL && begin_ns != 0) {
+        if (trace != nullptr && begin_ns != 0) {
             histogram_record(trace, now_ns - begin_ns);
             latency_record(&r->status->stage_latencies[stage], now_ns - begin_ns);
         }
@@ -93,7 +93,7 @@ __attribute__((noinline)) static void
 trace_stages(struct replica *r, enum replica_stage stage, uint64_t index)
 {
     const uint64_t *stopped_ns = r->config.stopped_ns;
-    uint64_t now_ns = stopped_ns != NULL ? clock_now_ns() - *stopped_ns : r->context.now_ns;
+    uint64_t now_ns = stopped_ns != nullptr ? clock_now_ns() - *stopped_ns : r->context.now_ns;
     end_stages(r, stage, index, now_ns, &r->status->stages[stage]);
     if (now_ns >= r->status->traced_until_ns) {
         set_tracing(r, 0);
@@ -108,7 +108,7 @@ void replica_stage_ended(struct replica *r, enum replica_stage stage, uint64_t i
     if (UNLIKELY(r->status->traced_until_ns != 0)) {
         trace_stages(r, stage, index);
     } else {
-        end_stages(r, stage, index, r->context.now_ns, NULL);
+        end_stages(r, stage, index, r->context.now_ns, nullptr);
     }
 }
 

@@ -25,7 +25,7 @@ static bool page_wants_next(struct page *page)
 static void page_add(struct page *page, struct wire_item item)
 {
     item.name_bytes = (uint32_t)strlen(item.name);
-    item.text_bytes = item.text != NULL ? (uint32_t)strlen(item.text) : 0;
+    item.text_bytes = item.text != nullptr ? (uint32_t)strlen(item.text) : 0;
     uint32_t bytes = wire_item_write(&item, page->out + page->bytes, STATS_BYTES_MAX - page->bytes);
     page->bytes += bytes;
     if (bytes != 0) {
@@ -73,7 +73,7 @@ static void add_item(struct page *page,
     } else if (type == REPORT_TYPE_NODES) {
         sent.text = nodes_text(report_number(report, item), text);
     } else {
-        bool is_of_host = host->report != NULL && host->report->is_present[item];
+        bool is_of_host = host->report != nullptr && host->report->is_present[item];
         sent.value = is_of_host ? host->number(host->context, item) : report_number(report, item);
         sent.value &= INT64_MAX;
         sent.kind = type == REPORT_TYPE_NUMBER ? WIRE_ITEM_FACT

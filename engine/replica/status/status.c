@@ -67,7 +67,7 @@ const struct recovery *replica_found(const struct replica *r)
 
 const struct fault *replica_fault(const struct replica *r)
 {
-    return r->fault.code != 0 ? &r->fault : NULL;
+    return r->fault.code != 0 ? &r->fault : nullptr;
 }
 
 raft_set replica_low_mtu_peers(const struct replica *r)

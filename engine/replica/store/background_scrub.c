@@ -23,7 +23,7 @@ static void start_read(struct replica *r)
 
 static void start_write(struct replica *r)
 {
-    uint8_t *entry = NULL;
+    uint8_t *entry = nullptr;
     uint32_t page = 0;
     if (!scrub_wants_write(&r->scrub, &entry, &page)) {
         return;

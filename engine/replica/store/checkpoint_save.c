@@ -308,7 +308,7 @@ void replica_checkpoints_begin(struct replica *r)
     replica_plan_checkpoint(r, 0);
 }
 
-/* The last applied entry, if a checkpoint of it may begin; else NULL. A start creates snapshots
+/* The last applied entry, if a checkpoint of it may begin; else nullptr. A start creates snapshots
  * only for the boundaries that it reads, so none may wait. It also takes the last segment's row
  * for known, which a large batch delays. */
 static const struct log_entry *entry_to_save(const struct replica *r)
@@ -317,9 +317,10 @@ static const struct log_entry *entry_to_save(const struct replica *r)
     uint64_t segment = r->context.commit_position / r->replicated.segment_bytes;
     bool may_begin = replicated_level(&r->replicated) >= LEVEL_CHECKPOINTS &&
                      r->replicated.saved_segment == segment && !wal_checkpoint_is_busy(r->wal) &&
-                     replicated_snapshot_due(&r->replicated) == NULL;
+                     replicated_snapshot_due(&r->replicated) == nullptr;
     /* The entry may be trimmed, or thousands of uncommitted ones may follow it. */
-    return may_begin && index > raft_terms(r->raft)->floor.index ? log_entry(&r->log, index) : NULL;
+    return may_begin && index > raft_terms(r->raft)->floor.index ? log_entry(&r->log, index)
+                                                                 : nullptr;
 }
 
 uint32_t replica_write_checkpoint(struct replica *r)
@@ -331,8 +332,8 @@ uint32_t replica_write_checkpoint(struct replica *r)
         return 0;
     }
     checkpoints->slice_bytes = 0;
-    const struct log_entry *last = is_saving ? NULL : entry_to_save(r);
-    if (last != NULL) {
+    const struct log_entry *last = is_saving ? nullptr : entry_to_save(r);
+    if (last != nullptr) {
         begin_saving(r, last);
     }
     if (checkpoints->step == SAVING_NOTHING) {

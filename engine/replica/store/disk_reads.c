@@ -21,7 +21,7 @@ static uint32_t stream_cookie(const struct replica *r, const struct stream_out *
  * keep that page busy for ever. */
 static bool awaits_repair(const struct replica *r, struct read_span span)
 {
-    uint8_t *entry = NULL;
+    uint8_t *entry = nullptr;
     uint32_t page = 0;
     if (LIKELY(!scrub_wants_write(&r->scrub, &entry, &page)) || r->context.stopping) {
         return false;
@@ -54,7 +54,7 @@ static void finish_request(void *replica, uint32_t number)
 void replica_reads_init(struct replica *r, struct mem *mem)
 {
     for (uint32_t i = 0; i < PEERS_MAX; i++) {
-        ASSERT(r->outs[i].fetch.buffer != NULL);
+        ASSERT(r->outs[i].fetch.buffer != nullptr);
         r->store->fetch_buffers[i] = r->outs[i].fetch.buffer;
     }
     read_ahead_init(&r->store->ahead, mem, (struct read_ahead_disk){start_read, finish_request, r});
@@ -139,7 +139,7 @@ static void start_catchup_read(struct replica *r, struct stream_out *out)
 static void start_client_reads(struct replica *r)
 {
     struct read_io *io;
-    while ((io = read_cache_wanted(&r->reader.cache, &r->context)) != NULL) {
+    while ((io = read_cache_wanted(&r->reader.cache, &r->context)) != nullptr) {
         const struct span_request request = {
             .span = {io->position, io->position + io->bytes, io->buffer},
             .is_sequential = io->is_sequential,

@@ -47,7 +47,7 @@ void replica_truncate_log(struct replica *r, const struct raft_effect *effect)
 void replica_write_snapshot(struct replica *r)
 {
     const struct replicated_snapshot *due = replicated_snapshot_due(&r->replicated);
-    if (due != NULL && wal_put_snapshot(r->wal, &due->boundary, due->state, due->bytes)) {
+    if (due != nullptr && wal_put_snapshot(r->wal, &due->boundary, due->state, due->bytes)) {
         replicated_snapshot_written(&r->replicated);
         r->counters.states_written++;
     }
@@ -68,7 +68,7 @@ uint32_t replica_write_log(struct replica *r)
     uint32_t writes = 0;
     while (store->write_first <= store->write_last) {
         const struct log_entry *first = log_entry(&r->log, store->write_first);
-        ASSERT(first != NULL);
+        ASSERT(first != nullptr);
         uint8_t *slot = log_slot(&r->log, first->position);
         uint32_t bytes = log_entry_bytes(first);
         uint64_t last = store->write_first;

@@ -79,7 +79,7 @@ static void visit_entry(void *context, const uint8_t *entry)
         replica_apply(r, header->commit_index);
     }
     log_append(&r->log, header, false);
-    replicated_append(&r->replicated, entry, NULL);
+    replicated_append(&r->replicated, entry, nullptr);
     if (header->commit_index > r->replicated.applied_index) {
         replica_apply(r, header->commit_index);
     }
@@ -122,7 +122,7 @@ static void start_core(struct replica *r, uint64_t now_ns)
     };
     const struct configuration *before = replicated_configuration_before(&r->replicated);
     /* Before the first entry the configuration file applies, which may have changed since. */
-    if (before != NULL && recovered.configuration.index > r->replicated.applied_index) {
+    if (before != nullptr && recovered.configuration.index > r->replicated.applied_index) {
         recovered.configuration_before = before->core;
     }
     raft_init(r->raft, &config, &recovered, now_ns);
@@ -206,7 +206,7 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
     ASSERT(!r->opened);
     struct recover_visitor visitor = begin_visit(r);
     if (accept == WAL_WITH_THRESHOLD && r->repair.log_repair.found.checkpoint_index == 0) {
-        visitor.checkpoint = NULL; /* The repair may have given up an entry below it. */
+        visitor.checkpoint = nullptr; /* The repair may have given up an entry below it. */
     }
     int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
     replica_members_recovered(r);

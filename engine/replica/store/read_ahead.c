@@ -114,10 +114,10 @@ static bool is_arriving(const struct read_ahead *ahead, const struct read_chunk 
     return ahead->flights[cookie_of(ahead, chunk)].bytes != 0;
 }
 
-/* The first chunk that has bytes of the span, or NULL. */
+/* The first chunk that has bytes of the span, or nullptr. */
 static struct read_chunk *find_chunk(struct read_ahead *ahead, struct read_span span)
 {
-    struct read_chunk *first = NULL;
+    struct read_chunk *first = nullptr;
     for (struct read_chunk *chunk = ahead->chunks; chunk < ahead->chunks + READ_CHUNKS; chunk++) {
         if (max_u64(chunk->span.begin, span.begin) < min_u64(chunk->span.end, span.end)) {
             first = chunk;
@@ -129,7 +129,7 @@ static struct read_chunk *find_chunk(struct read_ahead *ahead, struct read_span 
 
 static struct read_chunk *choose_victim(struct read_ahead *ahead, uint64_t now_ns)
 {
-    struct read_chunk *victim = NULL;
+    struct read_chunk *victim = nullptr;
     for (struct read_chunk *chunk = ahead->chunks; chunk < ahead->chunks + READ_CHUNKS; chunk++) {
         if (is_arriving(ahead, chunk)) {
             continue;
@@ -142,17 +142,17 @@ static struct read_chunk *choose_victim(struct read_ahead *ahead, uint64_t now_n
     return victim;
 }
 
-/* Returns NULL if the depth, the chunks or the disk allow no further read. */
+/* Returns nullptr if the depth, the chunks or the disk allow no further read. */
 static struct read_chunk *
 load_chunk(struct read_ahead *ahead, const struct replica_context *context, struct read_span span)
 {
-    struct read_chunk *chunk = has_room(ahead) ? choose_victim(ahead, context->now_ns) : NULL;
-    if (chunk == NULL) {
-        return NULL;
+    struct read_chunk *chunk = has_room(ahead) ? choose_victim(ahead, context->now_ns) : nullptr;
+    if (chunk == nullptr) {
+        return nullptr;
     }
     span.buffer = ahead->memory + (chunk - ahead->chunks) * READ_CHUNK_BYTES;
     if (!start_read(ahead, context, span, cookie_of(ahead, chunk))) {
-        return NULL;
+        return nullptr;
     }
     chunk->span = span;
     context->counters->reads_ahead++;
@@ -169,11 +169,11 @@ look_ahead(struct read_ahead *ahead, const struct replica_context *context, uint
     while (position >= context->start.position && position < end) {
         struct read_span span = {position, min_u64(position + READ_CHUNK_BYTES, settled)};
         struct read_chunk *chunk = find_chunk(ahead, span);
-        if (chunk == NULL || chunk->span.begin > position) {
-            span.end = chunk == NULL ? span.end : chunk->span.begin;
+        if (chunk == nullptr || chunk->span.begin > position) {
+            span.end = chunk == nullptr ? span.end : chunk->span.begin;
             chunk = load_chunk(ahead, context, span);
         }
-        if (chunk == NULL) {
+        if (chunk == nullptr) {
             return;
         }
         chunk->wanted_ns = context->now_ns;
@@ -185,7 +185,7 @@ void read_ahead_forget(struct read_ahead *ahead, uint64_t position)
 {
     struct read_chunk *chunk =
         find_chunk(ahead, (struct read_span){position, position + PAGE_BYTES});
-    if (chunk != NULL) {
+    if (chunk != nullptr) {
         advance(&chunk->span, chunk->span.end);
     }
 }
@@ -211,7 +211,7 @@ bool read_ahead_request(struct read_ahead *ahead,
     /* Bytes that are not committed may be truncated, so their read cannot wait for a chunk. */
     bool uses_chunks = request.is_sequential &&
                        request.span.end <= replica_context_settled_position(context) &&
-                       find_chunk(ahead, request.span) != NULL;
+                       find_chunk(ahead, request.span) != nullptr;
     bool is_trimmed = request.span.begin < context->start.position; /* See fill(). */
     if (!uses_chunks && !is_trimmed && !start_read(ahead, context, request.span, number)) {
         return false;
@@ -239,8 +239,8 @@ static void fill(struct read_ahead *ahead, const struct replica_context *context
     }
     while (!is_empty(*span)) {
         struct read_chunk *chunk = find_chunk(ahead, *span);
-        if (chunk == NULL || chunk->span.begin > span->begin) {
-            struct read_span gap = {span->begin, chunk == NULL ? span->end : chunk->span.begin,
+        if (chunk == nullptr || chunk->span.begin > span->begin) {
+            struct read_span gap = {span->begin, chunk == nullptr ? span->end : chunk->span.begin,
                                     span->buffer};
             (void)start_read(ahead, context, gap, number); /* Or else the next poll does. */
             return;

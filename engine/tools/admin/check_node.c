@@ -107,5 +107,5 @@ int check_node_run(const char *path, uint8_t node, uint64_t wait_ns)
     check.node = node;
     check.wait_ns = wait_ns;
     const struct cluster_flags flags = {.path = path, .look = await_node};
-    return cluster_run(&flags, NULL, print_standing, &check);
+    return cluster_run(&flags, nullptr, print_standing, &check);
 }

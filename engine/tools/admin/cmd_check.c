@@ -85,7 +85,7 @@ static int check_run(void *arguments)
     if (check->node != 0) {
         return check_node_run(check->flags.path, check->node, check->wait_ns);
     }
-    return cluster_run(&check->flags, NULL, print_verdict, check);
+    return cluster_run(&check->flags, nullptr, print_verdict, check);
 }
 
 const struct command command_check = {

@@ -44,11 +44,11 @@ struct join {
 };
 
 static const struct option_row join_options[] = {
-    {NULL, "ID", NULL, OPTION_READ(struct join, node, own_node_read), .required = true},
+    {nullptr, "ID", nullptr, OPTION_READ(struct join, node, own_node_read), .required = true},
     OPTION_CONFIG(struct join, path),
-    {"accept-trim", NULL, "Also if all nodes then keep fewer records, now or later",
+    {"accept-trim", nullptr, "Also if all nodes then keep fewer records, now or later",
      OPTION_SWITCH(struct join, accepts_trim)},
-    {"keep-retention", NULL, "The default: the node must not shorten the retention",
+    {"keep-retention", nullptr, "The default: the node must not shorten the retention",
      OPTION_SWITCH(struct join, keeps_retention)},
     {"timeout", "DURATION", "Begin no further attempt after DURATION (no limit)",
      OPTION_DURATION(struct join, timeout_ns, 0, UINT64_MAX)},
@@ -102,7 +102,7 @@ static bool is_old_log_alive(const struct cluster_view *cluster, const struct st
     const struct node_answer *answer =
         answers_find(&cluster->config, cluster->answers, standing->node);
     return standing->member.is_working ||
-           (answer != NULL && answer->reachable && answer->store == standing->member.store);
+           (answer != nullptr && answer->reachable && answer->store == standing->member.store);
 }
 
 /* An entry that adds the node may be truncated after it has got entries. So a log that was empty
@@ -129,7 +129,7 @@ admit(struct group_join *group, struct member_steps *steps, const struct standin
     steps->old = is_outsider ? 0 : steps->node;
     bool is_added = is_outsider ? add(steps) : member_replace(steps);
     const struct wire_member *member = member_list_find(&cluster->members, steps->node);
-    group->was_member = member != NULL && member->store == found->own.sender.store &&
+    group->was_member = member != nullptr && member->store == found->own.sender.store &&
                         cluster->members.reply.committed;
     return is_added && promote(steps);
 }

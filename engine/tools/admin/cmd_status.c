@@ -8,9 +8,9 @@
 static const struct option_row status_options[] = {
     OPTION_CONFIG(struct cluster_flags, path),
     OPTION_GROUP,
-    {"json", NULL, "Print one JSON object; with --watch, one a line",
+    {"json", nullptr, "Print one JSON object; with --watch, one a line",
      OPTION_SWITCH(struct cluster_flags, json), .letter = 'j'},
-    {"watch", NULL, "Print the status again every second, until interrupted",
+    {"watch", nullptr, "Print the status again every second, until interrupted",
      OPTION_SWITCH(struct cluster_flags, watch)},
     {0},
 };
@@ -31,7 +31,7 @@ static int print_status(struct cluster_view *cluster, void *context)
 
 static int status_run(void *flags)
 {
-    return cluster_run(flags, NULL, print_status, flags);
+    return cluster_run(flags, nullptr, print_status, flags);
 }
 
 const struct command command_status = {

@@ -115,7 +115,7 @@ bool member_examine_node(struct member_steps *steps)
 bool member_has_effect(const struct member_steps *steps, const struct raft_change *change)
 {
     const struct member_list *view = &steps->cluster->members;
-    bool is_member = member_list_find(view, change->node) != NULL;
+    bool is_member = member_list_find(view, change->node) != nullptr;
     bool votes = set_has(view->reply.voters, change->node);
     switch (change->kind) {
     case RAFT_PROMOTE:
@@ -166,7 +166,7 @@ static void watch_learner(struct member_steps *steps, struct change_state *state
     const struct wire_member *learner = member_list_find(&steps->cluster->members, steps->node);
     uint64_t now_ns = waited_ns(steps);
     char size[UNITS_TEXT_BYTES];
-    if (learner == NULL || steps->wait_ns == 0) {
+    if (learner == nullptr || steps->wait_ns == 0) {
         return;
     }
     if (learner->missing_bytes < state->missing_bytes) {
@@ -305,7 +305,7 @@ bool member_await_learner(struct member_steps *steps)
             return false;
         }
         const struct wire_member *learner = member_list_find(&steps->cluster->members, steps->node);
-        if (learner != NULL && learner->is_working && goal_index != 0 &&
+        if (learner != nullptr && learner->is_working && goal_index != 0 &&
             commit_index >= goal_index + learner->missing_entries) {
             return true;
         }

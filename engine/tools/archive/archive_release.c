@@ -17,7 +17,7 @@ int archive_release_begin(struct archive_release *release, uint64_t position, st
 {
     struct archive_folder *folder = &release->copy->folder;
     release->offset = min_u64(position, release->end->offset);
-    if (release->then == NULL && release->offset == release->end->offset) {
+    if (release->then == nullptr && release->offset == release->end->offset) {
         release->passed = release->end->piece;
         return 0;
     }
@@ -47,7 +47,7 @@ static struct shell_text scan_text(const char *text)
             at += strcspn(at, "\n") - 1;
             continue;
         }
-        begins_word = quote == '\0' && strchr(" \t\r\n;", *at) != NULL;
+        begins_word = quote == '\0' && strchr(" \t\r\n;", *at) != nullptr;
         if (*at == quote) {
             quote = '\0';
         } else if (quote == '\0' && (*at == '\'' || *at == '"')) {
@@ -66,10 +66,10 @@ static struct shell_text scan_text(const char *text)
 static int start_command(struct archive_release *release, const char *path, struct fault *fault)
 {
     const char *text = release->then;
-    bool is_program = strchr(text, '/') != NULL && access(text, X_OK) == 0;
+    bool is_program = strchr(text, '/') != nullptr && access(text, X_OK) == 0;
     const struct shell_text found = scan_text(text);
     char *script = malloc(found.length + sizeof " \"$1\"");
-    ASSERT(script != NULL);
+    ASSERT(script != nullptr);
     (void)sprintf(script, "%.*s \"$1\"", (int)found.length, text);
     const char *const argv[] = {"/bin/sh",
                                 "-c",
@@ -78,7 +78,7 @@ static int start_command(struct archive_release *release, const char *path, stru
                                                    : script,
                                 is_program ? text : "sh",
                                 path,
-                                NULL};
+                                nullptr};
     if (child_start(&release->command, &(struct child_config){argv}, fault) == 0) {
         release->command_ns = clock_now_ns();
     }
@@ -140,7 +140,7 @@ static int release_next(struct archive_release *release, struct fault *fault)
     if (release->pending.first_offset > release->offset) {
         return fill_gap(release, release->pending.first_offset, fault);
     }
-    if (release->then == NULL && !release->pending.is_short) {
+    if (release->then == nullptr && !release->pending.is_short) {
         release->pending_end = release->pending.end_offset;
         return release_pending(release);
     }
@@ -157,7 +157,8 @@ static int release_next(struct archive_release *release, struct fault *fault)
         pass_pending(release);
         return 0;
     }
-    return release->then != NULL ? start_command(release, path, fault) : release_pending(release);
+    return release->then != nullptr ? start_command(release, path, fault)
+                                    : release_pending(release);
 }
 
 /* Returns like archive_release_step(). */

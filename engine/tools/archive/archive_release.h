@@ -15,7 +15,7 @@
 struct archive_release {
     struct archive_copy *copy;
     const struct archive_end *end;
-    const char *then; /* NULL: there is no command. */
+    const char *then; /* nullptr: there is no command. */
 
     bool has_passed_gap;          /* The caller clears it. */
     uint64_t offset;              /* The first one that is not released. */

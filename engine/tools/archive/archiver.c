@@ -62,7 +62,7 @@ static int save_progress(struct archiver *archiver, struct fault *fault)
     const struct archive_progress now = {true, archiver->origin, archiver->release.offset};
     bool is_saved =
         saved->exists && saved->offset == now.offset && saved->origin.log == now.origin.log;
-    if (archiver->settings->then != NULL && !is_saved &&
+    if (archiver->settings->then != nullptr && !is_saved &&
         archive_progress_save(&archiver->copy.folder, now, fault) == 0) {
         archiver->progress = now;
     }
@@ -180,7 +180,7 @@ static int begin(struct archiver *archiver, struct fault *fault)
         return fault_errno(fault);
     }
     archiver->origin = record_reader_origin(&archiver->copy.reader);
-    bool has_progress = progress->exists && archiver->settings->then != NULL &&
+    bool has_progress = progress->exists && archiver->settings->then != nullptr &&
                         record_origins_match(progress->origin, archiver->origin);
     uint64_t released = has_progress ? progress->offset : NO_OFFSET;
     if (!end->piece.exists) {
@@ -473,9 +473,9 @@ static bool must_stop(void)
 static void idle(struct record_reader *reader, uint64_t until_ns)
 {
     thole_reader_close(reader->reader);
-    reader->reader = NULL;
+    reader->reader = nullptr;
     if (thole_step(reader->client, clock_now_ns()) == 0) {
-        (void)thole_wait(reader->client, NULL, 0, until_ns);
+        (void)thole_wait(reader->client, nullptr, 0, until_ns);
     }
 }
 
@@ -572,7 +572,7 @@ int archiver_run(const struct archiver_settings *settings, struct fault *fault)
         .roomless = NO_OFFSET,
         .round_end = NO_OFFSET,
         .copying.name = "copying",
-        .releasing.name = settings->then != NULL ? "--then" : "checking the pieces",
+        .releasing.name = settings->then != nullptr ? "--then" : "checking the pieces",
         .storing.name = "storing the position",
     };
     if (archive_end_load(copy, &archiver.end, fault) != 0 ||

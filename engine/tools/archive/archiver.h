@@ -22,7 +22,7 @@ struct archiver_settings {
     const char *config_path;
     const char *folder;
     const char *position; /* The name of the reader. */
-    const char *then;     /* NULL: no command. */
+    const char *then;     /* nullptr: no command. */
     uint64_t every_ns;    /* 0: one round. */
     uint64_t timeout_ns;  /* 0: the default. */
     uint64_t piece_bytes;

@@ -38,7 +38,7 @@ struct archive_write {
 static const struct option_row write_options[] = {
     OPTION_CONFIG(struct archive_write, settings.config_path),
     OPTION_GROUP,
-    {NULL, "FOLDER", "the folder of the archive",
+    {nullptr, "FOLDER", "the folder of the archive",
      OPTION_NAME(struct archive_write, settings.folder, ARCHIVE_FOLDER_MAX), .required = true},
     {"every", "DURATION",
      "Go on, and copy the new records at this interval, or sooner if the retention comes close "
@@ -50,12 +50,12 @@ static const struct option_row write_options[] = {
      OPTION_NAME(struct archive_write, settings.position, READER_NAME_MAX)},
     {"piece-size", "SIZE", "End a piece when it has reached this size (64MiB)",
      OPTION_SIZE(struct archive_write, settings.piece_bytes, 1, UINT64_MAX)},
-    {"no-hold", NULL,
+    {"no-hold", nullptr,
      "Let the retention pass this archive, so that it gets a gap and no writer stops",
      OPTION_SWITCH(struct archive_write, settings.lacks_hold)},
-    {"accept-gap", NULL, "End the warning of `thole check` about a gap, and do not fail for one",
+    {"accept-gap", nullptr, "End the warning of `thole check` about a gap, and do not fail for one",
      OPTION_SWITCH(struct archive_write, settings.accepts_gap)},
-    {"continue-after-gap", NULL, "The default", OPTION_SWITCH(struct archive_write, is_default)},
+    {"continue-after-gap", nullptr, "The default", OPTION_SWITCH(struct archive_write, is_default)},
     {"timeout", "DURATION", "Count this time without an answer as a failure (5s)",
      OPTION_DURATION(struct archive_write, settings.timeout_ns, 1, UINT64_MAX)},
     {0},
@@ -65,7 +65,7 @@ static const struct option_row write_options[] = {
 static int check_command(void *arguments, struct fault *fault)
 {
     const char *then = ((struct archive_write *)arguments)->settings.then;
-    bool is_blank = then != NULL && then[strspn(then, " \t\r\n;")] == '\0';
+    bool is_blank = then != nullptr && then[strspn(then, " \t\r\n;")] == '\0';
     return is_blank ? option_refuse(fault, "--then: the command is empty") : 0;
 }
 
@@ -76,7 +76,7 @@ static int create_folder(struct archive_write *command, struct fault *fault)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s", command->settings.folder);
-    if (folder_create_all(path) != 0 || realpath(path, command->folder) == NULL) {
+    if (folder_create_all(path) != 0 || realpath(path, command->folder) == nullptr) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot create the folder %.200s: %s", path,
                          strerror(errno));
     }
@@ -86,7 +86,7 @@ static int create_folder(struct archive_write *command, struct fault *fault)
     command->settings.folder = command->folder;
     memcpy(path, command->folder, sizeof path);
     /* No archiver has created anything in a parent that it may not read or write. */
-    for (char *slash = strrchr(path, '/'); slash != NULL; slash = strrchr(path, '/')) {
+    for (char *slash = strrchr(path, '/'); slash != nullptr; slash = strrchr(path, '/')) {
         if (file_sync_entry(path) != 0 && errno != EACCES && errno != EROFS && errno != EINVAL) {
             return fault_set(fault, FAULT_ENVIRONMENT, "cannot make %.200s durable: %s", path,
                              strerror(errno));
@@ -259,7 +259,7 @@ static int write_run(void *arguments)
     sigset_t stop;
     (void)sigemptyset(&stop);
     (void)sigaddset(&stop, ARCHIVER_STOP_SIGNAL);
-    (void)sigprocmask(SIG_BLOCK, &stop, NULL);
+    (void)sigprocmask(SIG_BLOCK, &stop, nullptr);
     (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, the exit codes would be lost. */
     return await_archivers(command, start_archivers(command));
 }

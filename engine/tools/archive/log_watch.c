@@ -41,7 +41,7 @@ void log_watch_begin(struct log_watch *watch, const struct record_reader *reader
         return;
     }
     const struct report *report = backup_source_report(reader->client, watch->node, REPORT_ALL);
-    if (report == NULL) {
+    if (report == nullptr) {
         return;
     }
     uint64_t retention_bytes = report_number_or(report, REPORT_log_retention_in_force,
@@ -70,7 +70,7 @@ static bool has_grown(const struct log_watch *watch, struct thole *client, uint6
         return false;
     }
     const struct report *report = backup_source_report(client, watch->node, REPORT_ALL);
-    const uint64_t pages = report != NULL ? report_number(report, REPORT_log_write_pages) : 0;
+    const uint64_t pages = report != nullptr ? report_number(report, REPORT_log_write_pages) : 0;
     if (pages <= watch->written_pages) {
         return true;
     }
@@ -89,7 +89,7 @@ is_awaited(struct log_watch *watch, struct thole *client, uint8_t leader, uint64
     }
     watch->hold_due_ns = now_ns + HOLD_LOOK_NS;
     const struct report *report = backup_source_report(client, leader, REPORT_FACTS);
-    uint64_t waited_ns = report != NULL ? report_number_or(report, REPORT_hold_waited_ns, 0) : 0;
+    uint64_t waited_ns = report != nullptr ? report_number_or(report, REPORT_hold_waited_ns, 0) : 0;
     return waited_ns != 0 && waited_ns < clock_now_ns() - watch->begin_ns;
 }
 

@@ -57,7 +57,7 @@ static void copy_entry(struct backup_log *backup, const uint8_t *entry)
     }
     struct record_header record;
     const uint8_t *payload;
-    while ((payload = record_scan_next(&scan, &record)) != NULL) {
+    while ((payload = record_scan_next(&scan, &record)) != nullptr) {
         backup_put(&backup->writer, header->time_ns, payload, record.bytes, record.continues != 0);
     }
 }

@@ -17,7 +17,7 @@
 
 /* The first member of the struct of `thole backup` and `thole log backup`. */
 struct backup_flags {
-    const char *path; /* NULL or "-": stdout. */
+    const char *path; /* nullptr or "-": stdout. */
     bool replace;
     bool json;
     bool drops_state;
@@ -67,7 +67,7 @@ struct backup_extent {
     bool replaces_state; /* It has the state, or the user has asked to drop that. */
 };
 
-/* Open the output, unless an existing backup at `path` must be kept; with `extent` NULL replace
+/* Open the output, unless an existing backup at `path` must be kept; with `extent` nullptr replace
  * any. Never replaces a log or a special file. Returns 0, or -errno, with nothing open or
  * changed. */
 MUST_USE int backup_output_open(struct backup_output *output,

@@ -19,7 +19,7 @@ struct log_backup {
 };
 
 static const struct option_row log_backup_options[] = {
-    {NULL, "DATA", OFFLINE_DATA_HELP, OPTION_TEXT(struct log_backup, data), .required = true},
+    {nullptr, "DATA", OFFLINE_DATA_HELP, OPTION_TEXT(struct log_backup, data), .required = true},
     OPTION_TABLE(backup_output_options),
     OPTION_TABLE_IN(struct log_backup, groups, folder_groups_options),
     {0},
@@ -90,7 +90,7 @@ static int log_backup_run(void *arguments)
     }
     int code =
         backup_each_group(&backup->flags, sizeof *backup, backup->groups.count, back_up_group);
-    return folder_groups_report(&backup->groups, backup->flags.json ? NULL : stderr, code);
+    return folder_groups_report(&backup->groups, backup->flags.json ? nullptr : stderr, code);
 }
 
 const struct command command_log_backup = {

@@ -32,17 +32,17 @@ static struct backup_log sources[GROUPS_MAX];
 static struct restore restore;
 
 static const struct option_row recover_options[] = {
-    {NULL, "DATA", "the folder or block device of each surviving node",
+    {nullptr, "DATA", "the folder or block device of each surviving node",
      OPTION_WORDS(struct recover_command, survivors.data), .required = true},
     {"output", "FILE",
      "Write the backup for the other machines to this file (" RECOVER_OUTPUT_DEFAULT ")",
      OPTION_TEXT(struct recover_command, arguments.backup_path), .letter = 'o'},
-    {"replace", NULL, BACKUP_REPLACE_HELP, OPTION_SWITCH(struct recover_command, flags.replace)},
-    {"accept-damage", NULL,
+    {"replace", nullptr, BACKUP_REPLACE_HELP, OPTION_SWITCH(struct recover_command, flags.replace)},
+    {"accept-damage", nullptr,
      "If the best log is damaged, recover only the records before the damage; leave out logs that "
      "cannot be opened",
      OPTION_SWITCH(struct recover_command, survivors.accepts_damage)},
-    {"without-state", NULL, BACKUP_WITHOUT_STATE_HELP,
+    {"without-state", nullptr, BACKUP_WITHOUT_STATE_HELP,
      OPTION_SWITCH(struct recover_command, flags.drops_state)},
     {"restore-id", "ID", "Continue the interrupted recovery that printed this id (a new recovery)",
      OPTION_READ(struct recover_command, arguments.id, restore_read_id)},
@@ -53,7 +53,7 @@ static const struct option_row recover_options[] = {
 static int recover_check(void *arguments, struct fault *fault)
 {
     const char **path = &((struct recover_command *)arguments)->arguments.backup_path;
-    *path = *path != NULL ? *path : RECOVER_OUTPUT_DEFAULT;
+    *path = *path != nullptr ? *path : RECOVER_OUTPUT_DEFAULT;
     if (strcmp(*path, "-") == 0) {
         return option_refuse(fault,
                              "--output: name a file, because the command reads the backup again");
@@ -200,7 +200,7 @@ static int recover_group(void *arguments)
     }
     command->arguments.protection = sources[groups_current()].offline.found.protection;
     json_t *summary = restore_nodes(&restore, &command->config, &command->arguments, &fault);
-    if (summary == NULL) {
+    if (summary == nullptr) {
         return command_fail(&fault);
     }
     FILE *out = command->arguments.json ? stderr : stdout;

@@ -6,13 +6,13 @@
 #include "engine/tools/common/json_output.h"
 
 static const struct option_row restore_options[] = {
-    {NULL, "BACKUP", "a file that `thole backup`, `thole log backup` or `thole recover` wrote",
+    {nullptr, "BACKUP", "a file that `thole backup`, `thole log backup` or `thole recover` wrote",
      OPTION_TEXT(struct restore_arguments, backup_path), .required = true},
     {"restore-id", "ID",
      "Continue the restore that printed this id, on another machine or after an interruption (a "
      "new restore)",
      OPTION_READ(struct restore_arguments, id, restore_read_id)},
-    {"accept-partial", NULL,
+    {"accept-partial", nullptr,
      "Restore several groups although a file is missing, or the files are of different runs. A "
      "group without a file begins empty",
      OPTION_SWITCH(struct restore_arguments, accepts_partial)},
@@ -30,7 +30,7 @@ static int restore_group(void *context)
         return command_fail(&fault);
     }
     json_t *summary = restore_nodes(&restore, &config, arguments, &fault);
-    if (summary == NULL) {
+    if (summary == nullptr) {
         return command_fail(&fault);
     }
     state_report_print(&restore.state, stderr);

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-/* `snapshot` is NULL if recovery has found none. */
+/* `snapshot` is nullptr if recovery has found none. */
 static void begin(struct log_replay *replay, const uint8_t *snapshot, uint32_t snapshot_bytes)
 {
     const struct recovery *found = &replay->offline->found;
@@ -19,7 +19,7 @@ static void begin(struct log_replay *replay, const uint8_t *snapshot, uint32_t s
                                              .incomplete = found->start_incomplete};
     replicated_init(&replay->replicated, &replay->offline->tool.mem);
     replay->has_begun = true;
-    if (snapshot != NULL &&
+    if (snapshot != nullptr &&
         replicated_begin_snapshot(&replay->replicated, &origin, snapshot, snapshot_bytes)) {
         return;
     }
@@ -41,11 +41,11 @@ static void visit_entry(void *context, const uint8_t *entry)
 {
     struct log_replay *replay = context;
     if (!replay->has_begun) {
-        begin(replay, NULL, 0);
+        begin(replay, nullptr, 0);
     }
-    replay->has_failed = replay->has_failed || replicated_check(entry, NULL) != NULL;
+    replay->has_failed = replay->has_failed || replicated_check(entry, nullptr) != nullptr;
     if (!replay->has_failed) {
-        replicated_append(&replay->replicated, entry, NULL);
+        replicated_append(&replay->replicated, entry, nullptr);
         sessions_commit(&replay->replicated.sessions, entry_header_of(entry)->index);
     }
     replay->next->entry(replay->next->context, entry);
@@ -64,7 +64,7 @@ int log_replay_open(struct log_replay *replay,
     };
     if (offline_open(offline, data, &replay->visitor, replicated_memory_bytes(), fault) == 0 &&
         !replay->has_begun) {
-        begin(replay, NULL, 0);
+        begin(replay, nullptr, 0);
     }
     return fault_errno(fault);
 }

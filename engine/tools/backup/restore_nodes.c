@@ -29,7 +29,7 @@ const struct option_row restore_flags[] = {
     OPTION_GROUP,
     {"node", "N", "Create only the log of this node (of all nodes)",
      OPTION_NODE(struct restore_arguments, node)},
-    {"json", NULL, "Print a summary as one JSON object",
+    {"json", nullptr, "Print a summary as one JSON object",
      OPTION_SWITCH(struct restore_arguments, json), .letter = 'j'},
     {0},
 };
@@ -50,7 +50,7 @@ int restore_load_config(struct config *config,
         config_check_voters(config, arguments->path, fault) != 0) {
         return fault_errno(fault);
     }
-    if (arguments->node != 0 && config_node_of(config, arguments->node, fault) == NULL) {
+    if (arguments->node != 0 && config_node_of(config, arguments->node, fault) == nullptr) {
         return fault_errno(fault);
     }
     if (config->durability == CONFIG_MEMORY) {
@@ -231,7 +231,7 @@ static int check_nodes(const struct restore *restore,
         uint8_t id = config->nodes[i].id;
         bool is_restored = false;
         if (is_chosen(arguments, id) &&
-            (config_node_of(config, id, fault) == NULL ||
+            (config_node_of(config, id, fault) == nullptr ||
              check_node(restore, &config->nodes[i], &is_restored, fault) != 0)) {
             return fault_errno(fault);
         }
@@ -329,12 +329,12 @@ json_t *restore_nodes(struct restore *restore,
                       struct fault *fault)
 {
     json_t *nodes = json_array();
-    json_t *summary = NULL;
+    json_t *summary = nullptr;
     if (restore_check(restore, config, arguments, fault) == 0 &&
-        restore_join(restore, arguments->id.number != 0 ? &arguments->id : NULL, fault) == 0 &&
+        restore_join(restore, arguments->id.number != 0 ? &arguments->id : nullptr, fault) == 0 &&
         create_logs(restore, arguments, nodes, fault) == 0) {
         summary = summarize(restore, arguments, nodes);
-        ASSERT(summary != NULL);
+        ASSERT(summary != nullptr);
     }
     json_decref(nodes);
     return summary;

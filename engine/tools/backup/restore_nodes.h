@@ -34,7 +34,7 @@ const char *restore_printed_id(const struct restore *restore,
                                char *text);
 
 /* Create the logs of the chosen nodes, and report each on stderr. Returns a summary, which the
- * caller owns; or NULL with the fault set. */
+ * caller owns; or nullptr with the fault set. */
 MUST_USE json_t *restore_nodes(struct restore *restore,
                                const struct config *config,
                                const struct restore_arguments *arguments,

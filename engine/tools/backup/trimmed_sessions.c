@@ -18,11 +18,11 @@ struct findings {
     struct session sessions[FINDINGS_MAX];
 };
 
-/* NULL: the session is younger than the log's start, or no correct leader has had so many. */
+/* nullptr: the session is younger than the log's start, or no correct leader has had so many. */
 static struct session *find_or_add(struct findings *findings, uint64_t id)
 {
     if (id == 0 || id >= findings->start.position) {
-        return NULL;
+        return nullptr;
     }
     uint32_t at = crc32c(0, &id, sizeof id) % FINDINGS_MAX;
     while (findings->sessions[at].id != id && findings->sessions[at].id != 0) {
@@ -30,7 +30,7 @@ static struct session *find_or_add(struct findings *findings, uint64_t id)
     }
     if (findings->sessions[at].id == 0) {
         if (findings->count == SESSION_SLOTS) {
-            return NULL;
+            return nullptr;
         }
         findings->sessions[at].id = id;
         findings->count++;
@@ -75,7 +75,7 @@ learn_registered(struct findings *findings, const uint8_t *entry, const struct r
     struct session_register body;
     entry_body_read(entry, run->payload_offset, &body, sizeof body);
     struct session *session = find_or_add(findings, body.session);
-    if (session != NULL) {
+    if (session != nullptr) {
         learn_name(session, body.name, body.name_bytes, body.epoch - 1);
     }
 }
@@ -104,13 +104,13 @@ static void learn_entry(struct findings *findings, const struct walk_item *item)
 {
     uint32_t cursor = 0;
     struct record_run run;
-    while (entry_run_next(item->entry, NULL, &cursor, &run)) {
+    while (entry_run_next(item->entry, nullptr, &cursor, &run)) {
         struct session *session = find_or_add(findings, run.first.session);
         if (run.first.kind == RECORD_REGISTER) {
             learn_registered(findings, item->entry, &run);
-        } else if (session != NULL && run.first.kind == RECORD_RESTATED) {
+        } else if (session != nullptr && run.first.kind == RECORD_RESTATED) {
             learn_restated(findings, session, item->entry, &run);
-        } else if (session != NULL && session->next_sequence == 0 && item->proven) {
+        } else if (session != nullptr && session->next_sequence == 0 && item->proven) {
             session->next_sequence = run.first.sequence; /* The end of a session has none. */
         }
     }
@@ -118,7 +118,7 @@ static void learn_entry(struct findings *findings, const struct walk_item *item)
 
 static void begin_with(struct sessions *sessions, struct findings *findings)
 {
-    bool is_valid = sessions_begin(sessions, NULL, 0);
+    bool is_valid = sessions_begin(sessions, nullptr, 0);
     ASSERT(is_valid);
     sessions_begin_restated(sessions, findings->start.position);
     for (uint32_t i = 0; i < FINDINGS_MAX; i++) {
@@ -147,7 +147,7 @@ int trimmed_sessions_replay(struct sessions *sessions, struct offline *offline, 
     while (walk_next(&walk, &item)) {
         proven_count += item.proven;
         if (walk_is_sound(&item) && item.header.session_record_count > 0 &&
-            replicated_check(item.entry, NULL) == NULL) {
+            replicated_check(item.entry, nullptr) == nullptr) {
             learn_entry(&findings, &item);
         }
     }
@@ -155,7 +155,7 @@ int trimmed_sessions_replay(struct sessions *sessions, struct offline *offline, 
     uint64_t replayed_count = 0;
     walk_init(&walk, offline->tool.disk, found, offline->buffer);
     for (; walk_next(&walk, &item) && item.proven; replayed_count++) {
-        sessions_append(sessions, item.entry, NULL);
+        sessions_append(sessions, item.entry, nullptr);
         sessions_commit(sessions, item.header.index);
     }
     if (proven_count != found->entry_count || replayed_count != found->entry_count) {

@@ -13,7 +13,7 @@ int cluster_set_add(struct cluster_set *set, uint32_t group, const char *path, s
 {
     static struct config config; /* Large. */
     struct cluster_view *view = malloc(sizeof *view);
-    if (view == NULL) {
+    if (view == nullptr) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory to ask the nodes");
     }
     config_group(groups_file(), group, &config);
@@ -98,7 +98,7 @@ static int run_group(void *context)
     struct cluster_view *cluster =
         job->groups.views[groups_current() - job->groups.views[0]->group];
     bool has_result =
-        cluster->denied.code == 0 && (job->work == NULL || job->work(cluster, job->context));
+        cluster->denied.code == 0 && (job->work == nullptr || job->work(cluster, job->context));
     int code = has_result && cluster->denied.code == 0 ? job->print(cluster, job->context) : 0;
     const struct fault *fault = cluster->denied.code != 0 ? &cluster->denied : &cluster->fault;
     ASSERT(has_result || fault->code != 0);
@@ -113,7 +113,7 @@ static int run_once(void *context)
     const struct cluster_flags *flags = job->flags;
     struct fault fault = {0};
     if ((flags->watch && cluster_set_follow_hosts(&job->groups, &fault) != 0) ||
-        (flags->look != NULL && flags->look(&job->groups, job->context, &fault) != 0)) {
+        (flags->look != nullptr && flags->look(&job->groups, job->context, &fault) != 0)) {
         job->code = command_fail(&fault);
         return FAULT_INTERNAL;
     }
@@ -130,12 +130,12 @@ int cluster_run(const struct cluster_flags *flags,
     struct cluster_job job = {flags, work, print, context};
     struct fault fault = {0};
     if (groups_load(flags->path, &fault) != 0 ||
-        (flags->look == NULL && groups_require_one(&fault) != 0) ||
+        (flags->look == nullptr && groups_require_one(&fault) != 0) ||
         group_agreement_check_key(flags->path, &fault) != 0) {
         return command_fail(&fault);
     }
     int code = 0;
-    for (uint32_t i = 0; code == 0 && i < (flags->look != NULL ? groups_covered() : 1); i++) {
+    for (uint32_t i = 0; code == 0 && i < (flags->look != nullptr ? groups_covered() : 1); i++) {
         code = cluster_set_add(&job.groups, groups_current() + i, flags->path, &fault);
     }
     if (code == 0) {

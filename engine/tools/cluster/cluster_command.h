@@ -14,9 +14,9 @@ struct cluster_flags {
     int (*look)(const struct cluster_set *groups, void *context, struct fault *fault);
 };
 
-/* For each group in turn, call `work` unless that is NULL, and `print` if it returns that it has a
- * result. Either may set cluster->fault, which is printed last. Returns the highest exit code: that
- * of a fault, or else that of `print`. */
+/* For each group in turn, call `work` unless that is nullptr, and `print` if it returns that it has
+ * a result. Either may set cluster->fault, which is printed last. Returns the highest exit code:
+ * that of a fault, or else that of `print`. */
 MUST_USE int cluster_run(const struct cluster_flags *flags,
                          bool (*work)(struct cluster_view *cluster, void *context),
                          int (*print)(struct cluster_view *cluster, void *context),

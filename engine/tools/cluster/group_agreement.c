@@ -53,7 +53,8 @@ static void judge_count(struct cluster_view *cluster)
 static struct nic_address base_address(const struct cluster_view *cluster, uint8_t node)
 {
     const struct node_answer *answer = answers_find(&cluster->config, cluster->answers, node);
-    struct nic_address address = answer != NULL ? answer->member_address : (struct nic_address){0};
+    struct nic_address address =
+        answer != nullptr ? answer->member_address : (struct nic_address){0};
     address.port =
         (uint16_t)(address.port != 0 ? address.port - cluster->group * GROUP_PORT_STEP : 0);
     return address;
@@ -92,18 +93,18 @@ static void judge_level(struct health *health, const struct cluster_view *first)
 
 void group_agreement_judge(const struct cluster_set *groups)
 {
-    const struct cluster_view *with_members = NULL;
-    const struct cluster_view *with_level = NULL;
+    const struct cluster_view *with_members = nullptr;
+    const struct cluster_view *with_level = nullptr;
     group_silence_explain(groups);
     for (uint32_t i = 0; i < groups->count && !groups_has_choice(); i++) {
         struct cluster_view *cluster = groups->views[i];
         judge_count(cluster);
         if (cluster->health.has_members) {
-            with_members = with_members != NULL ? with_members : cluster;
+            with_members = with_members != nullptr ? with_members : cluster;
             judge_members(cluster, with_members);
         }
         if (cluster->health.level != 0) {
-            with_level = with_level != NULL ? with_level : cluster;
+            with_level = with_level != nullptr ? with_level : cluster;
             judge_level(&cluster->health, with_level);
         }
     }
@@ -135,7 +136,7 @@ int group_agreement_check(const struct cluster_view *cluster, struct fault *faul
  * a dead node must not delay the command. */
 static uint32_t ask_nodes(struct cluster_view *cluster)
 {
-    static view_step *const plan[] = {examine_members, examine_facts, NULL};
+    static view_step *const plan[] = {examine_members, examine_facts, nullptr};
     cluster->status_timeout_ns = ASK_RESEND_NS;
     cluster_look(cluster, plan);
     if (group_agreement_tally(cluster).most == 0) {
@@ -160,20 +161,20 @@ bool group_agreement_covers(struct cluster_view *cluster)
     return cluster->fault.code == 0;
 }
 
-/* Every cluster has group 0. Returns NULL with the fault set. */
+/* Every cluster has group 0. Returns nullptr with the fault set. */
 static struct cluster_view *open_first_group(const char *path, struct fault *fault)
 {
     static struct cluster_view cluster; /* Large, like the next. */
     static struct config config;
     config_group(groups_file(), 0, &config);
-    return cluster_open(&cluster, &config, path, fault) == 0 ? &cluster : NULL;
+    return cluster_open(&cluster, &config, path, fault) == 0 ? &cluster : nullptr;
 }
 
 int group_agreement_load(const char *path, uint32_t *reported, struct fault *fault)
 {
     bool asks = groups_load(path, fault) == 0 && !groups_has_choice();
-    struct cluster_view *cluster = asks ? open_first_group(path, fault) : NULL;
-    if (cluster == NULL) {
+    struct cluster_view *cluster = asks ? open_first_group(path, fault) : nullptr;
+    if (cluster == nullptr) {
         return fault_errno(fault);
     }
     uint32_t most = ask_nodes(cluster);
@@ -187,8 +188,8 @@ int group_agreement_load(const char *path, uint32_t *reported, struct fault *fau
 int group_agreement_check_key(const char *path, struct fault *fault)
 {
     struct cluster_view *cluster =
-        groups_by_key().count != 0 ? open_first_group(path, fault) : NULL;
-    if (cluster == NULL) {
+        groups_by_key().count != 0 ? open_first_group(path, fault) : nullptr;
+    if (cluster == nullptr) {
         return fault_errno(fault);
     }
     while (client_is_held(cluster->client) && cluster->denied.code == 0 &&

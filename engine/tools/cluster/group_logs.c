@@ -26,7 +26,7 @@ stored_cluster(const struct config *config, uint8_t node, uint32_t group, char p
     struct superblock superblock;
     struct fault ignored = {0};
     const struct config_node *self = config_node_of(config, node, &ignored);
-    bool is_there = self != NULL && config->durability == CONFIG_DSYNC &&
+    bool is_there = self != nullptr && config->durability == CONFIG_DSYNC &&
                     read_place(self->data, group, path, &superblock) && superblock.node == node;
     return is_there ? superblock.cluster : 0;
 }
@@ -42,15 +42,15 @@ const struct config_node *
 group_logs_node(const char *path, uint32_t id, struct config *config, struct fault *fault)
 {
     if (groups_config(path, config, fault) != 0) {
-        return NULL;
+        return nullptr;
     }
     const struct config_node *node = config_node_of(config, id, fault);
-    if (node != NULL && config->durability == CONFIG_MEMORY) {
+    if (node != nullptr && config->durability == CONFIG_MEMORY) {
         fault_set(fault, FAULT_USAGE,
                   "%s sets `durability = memory`, so its nodes have no logs to format or resize",
                   path);
     }
-    return fault->code == 0 ? node : NULL;
+    return fault->code == 0 ? node : nullptr;
 }
 
 bool group_logs_has(const struct config *group, uint8_t node)

@@ -8,7 +8,7 @@
 MUST_USE bool group_logs_data(const char *data, uint32_t group, char out[CONFIG_PATH_BYTES]);
 
 /* Get the current group's configuration from the file at `path`, and a node that keeps its log on
- * disk. NULL: the fault is set. */
+ * disk. nullptr: the fault is set. */
 const struct config_node *
 group_logs_node(const char *path, uint32_t id, struct config *config, struct fault *fault);
 

@@ -17,7 +17,7 @@ static enum answer_group ask_others(const struct cluster_set *others, uint32_t g
     for (uint32_t i = 0; i < others->count && found != ANSWER_GROUP_STOPPED; i++) {
         const struct cluster_view *other = others->views[i];
         const struct node_answer *answer = answers_find(&other->config, other->answers, node);
-        if (answer != NULL && answer->reachable && answer->report.is_complete) {
+        if (answer != nullptr && answer->reachable && answer->report.is_complete) {
             uint64_t stopped = answer_number(answer, REPORT_groups_stopped_high) << 32 |
                                answer_number(answer, REPORT_groups_stopped);
             found = (stopped >> group & 1) != 0 ? ANSWER_GROUP_STOPPED : ANSWER_GROUP_SILENT;
@@ -44,7 +44,7 @@ static void explain(struct cluster_view *view, const struct cluster_set *others)
 
 static void explain_chosen(struct cluster_view *view)
 {
-    static view_step *const plan[] = {examine_members, examine_facts, NULL};
+    static view_step *const plan[] = {examine_members, examine_facts, nullptr};
     struct cluster_set others = {0};
     struct fault fault = {0};
     for (uint32_t group = 0; group < groups_file()->group_count && fault.code == 0; group++) {

@@ -25,7 +25,7 @@ static bool ask_leader(struct cluster_view *cluster, struct standing *standing)
     const struct member_list *members = &cluster->members;
     const struct node_answer *leader =
         answers_find(&cluster->config, cluster->answers, standing->leader);
-    if (standing->leader == 0 || leader == NULL || !leader->status.bootstrapped) {
+    if (standing->leader == 0 || leader == nullptr || !leader->status.bootstrapped) {
         return false;
     }
     ask_members(cluster->asks, cluster_target(cluster, standing->leader, ASK_TIMEOUT_NS),
@@ -35,7 +35,7 @@ static bool ask_leader(struct cluster_view *cluster, struct standing *standing)
         return false;
     }
     const struct wire_member *member = member_list_find(members, standing->node);
-    standing->member = member != NULL ? *member : (struct wire_member){0};
+    standing->member = member != nullptr ? *member : (struct wire_member){0};
     return true;
 }
 

@@ -19,7 +19,7 @@ void status_print_table(const struct config *config,
 /* Print the notes and warnings, one line each. */
 void status_print_notes(const struct health *health, FILE *out);
 
-/* Returns the object, which the caller owns, or NULL without memory. */
+/* Returns the object, which the caller owns, or nullptr without memory. */
 json_t *status_object(const struct config *config,
                       const struct node_answer *answers,
                       const struct health *health);

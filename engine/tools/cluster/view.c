@@ -26,7 +26,7 @@ void view_cancel(struct cluster_view *view)
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         ask_cancel(&view->asks[i]);
     }
-    view->step = NULL;
+    view->step = nullptr;
     view->resume_ns = 0;
 }
 
@@ -66,10 +66,10 @@ uint32_t view_poll(struct cluster_view *view, uint64_t now_ns)
     if (!view_is_running(view) || view_awaits_replies(view) || now_ns < view->resume_ns) {
         return work;
     }
-    if (*view->step != NULL) {
+    if (*view->step != nullptr) {
         call_step(view);
     } else {
-        view->step = NULL;
+        view->step = nullptr;
         health_judge(&view->health, &view->config, view->answers);
     }
     return work + 1;

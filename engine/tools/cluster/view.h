@@ -51,7 +51,7 @@ struct cluster_view {
     uint64_t status_timeout_ns; /* For a silent node. A command that it must not delay lowers it. */
 
     /* The plan that runs. */
-    view_step *const *step; /* NULL: none does. */
+    view_step *const *step; /* nullptr: none does. */
     uint32_t round;         /* How often this step was called before. */
     struct wait_limit clock;
     uint64_t step_ns;   /* On that clock: when this step began. */
@@ -78,13 +78,13 @@ struct cluster_view {
 /* `config` has the nodes with which `client` began. */
 void view_init(struct cluster_view *view, const struct config *config, struct client *client);
 
-/* Begin a plan, which ends with NULL, in place of any that runs. Its end sets view->health. */
+/* Begin a plan, which ends with nullptr, in place of any that runs. Its end sets view->health. */
 void view_begin(struct cluster_view *view, view_step *const *plan);
 void view_cancel(struct cluster_view *view);
 
 static inline bool view_is_running(const struct cluster_view *view)
 {
-    return view->step != NULL;
+    return view->step != nullptr;
 }
 
 bool view_awaits_replies(const struct cluster_view *view);

@@ -51,8 +51,8 @@ static uint32_t parse_day(const char *name)
         name[7] != '-' || strspn(name + 8, DIGITS) != 2 || name[10] != '\0') {
         return 0;
     }
-    return (uint32_t)(strtoul(name, NULL, 10) * 10000 + strtoul(name + 5, NULL, 10) * 100 +
-                      strtoul(name + 8, NULL, 10));
+    return (uint32_t)(strtoul(name, nullptr, 10) * 10000 + strtoul(name + 5, nullptr, 10) * 100 +
+                      strtoul(name + 8, nullptr, 10));
 }
 
 /* ---- Listing. ---- */
@@ -137,7 +137,7 @@ static void offer_piece(struct listing *listing, struct archive_piece piece)
     survey_piece(&folder->survey, piece);
     listing->span.lowest_offset = min_u64(listing->span.lowest_offset, piece.first_offset);
     listing->span.highest_offset = max_u64(listing->span.highest_offset, piece.first_offset);
-    if (listing->furthest != NULL && !piece.is_short && piece.first_offset <= listing->from &&
+    if (listing->furthest != nullptr && !piece.is_short && piece.first_offset <= listing->from &&
         reaches_further(piece, *listing->furthest)) {
         *listing->furthest = piece;
     }
@@ -159,7 +159,7 @@ static uint32_t list_entries(struct listing *listing, DIR *entries, uint32_t day
     for (;;) {
         errno = 0;
         const struct dirent *entry = readdir(entries);
-        if (entry == NULL) {
+        if (entry == nullptr) {
             *error = errno;
             return 0;
         }
@@ -167,13 +167,13 @@ static uint32_t list_entries(struct listing *listing, DIR *entries, uint32_t day
         uint32_t group = 0;
         const char *suffix = archive_piece_parse(entry->d_name, &piece, &group);
         piece.day = day;
-        if (suffix != NULL && suffix[0] == '\0') {
+        if (suffix != nullptr && suffix[0] == '\0') {
             folder->group_count = max_u32(folder->group_count, group + 1);
             folder->has_group[group] = true;
             if (group == folder->group) {
                 offer_piece(listing, piece);
             }
-        } else if (suffix != NULL && group == folder->group &&
+        } else if (suffix != nullptr && group == folder->group &&
                    reaches_further(piece, folder->survey.last_packed)) {
             folder->survey.last_packed = piece;
         } else if (day == 0 && parse_day(entry->d_name) != 0) {
@@ -200,7 +200,7 @@ static int list_day(struct listing *listing, uint32_t day, char path[PATH_MAX])
     }
     DIR *entries = opendir(day_path(listing->folder, day, path));
     int error = errno;
-    if (entries != NULL) {
+    if (entries != nullptr) {
         listing->span = (struct archive_day_span){day, UINT64_MAX, 0};
         (void)list_entries(listing, entries, day, &error);
         (void)closedir(entries);
@@ -217,12 +217,12 @@ static int list_pieces(struct listing listing, struct fault *fault)
     folder->is_complete = true;
     listing.stride = 1;
     DIR *entries = opendir(day_path(folder, 0, path));
-    int error = entries == NULL ? errno : 0;
+    int error = entries == nullptr ? errno : 0;
     uint32_t day = 0;
     while (error == 0 && (day = list_entries(&listing, entries, 0, &error)) != 0) {
         error = list_day(&listing, day, path);
     }
-    if (entries != NULL) {
+    if (entries != nullptr) {
         (void)closedir(entries);
     }
     if (error != 0) {

@@ -34,7 +34,7 @@ static struct pass current_pass; /* Large. */
 /* Pass the fault to a caller that wants to see all problems. Returns 0 then, or else -errno. */
 static int report(const struct pass *pass, struct fault *fault)
 {
-    if (fault->code != 0 && pass->reader->on_problem != NULL) {
+    if (fault->code != 0 && pass->reader->on_problem != nullptr) {
         pass->reader->on_problem(pass->reader->context, fault);
         *fault = (struct fault){0};
     }
@@ -316,7 +316,7 @@ static int read_folder(struct pass *pass, const char *path, struct fault *fault)
         archive_logs_check(folder, fault) != 0) {
         return fault_errno(fault);
     }
-    if (reader->from == 0 && reader->on_problem != NULL) {
+    if (reader->from == 0 && reader->on_problem != nullptr) {
         piece = (struct archive_piece){0}; /* Several pieces may begin there. */
     }
     if (!piece.exists && archive_folder_next(folder, &piece, fault) == 0) {
@@ -326,7 +326,7 @@ static int read_folder(struct pass *pass, const char *path, struct fault *fault)
     const struct archive_piece packed = folder->survey.last_packed;
     bool has_more = packed.is_short ? packed.first_offset > piece.first_offset
                                     : packed.end_offset > reader->next_offset;
-    reader->packed = has_more && !reader->is_done ? path : NULL;
+    reader->packed = has_more && !reader->is_done ? path : nullptr;
     return fault_errno(fault);
 }
 
@@ -362,14 +362,14 @@ int archive_pass_source(const char *source, uint64_t limit, struct fault *fault)
     pass->limit = limit;
     pass->is_at_limit = false;
     pass->begins_source = true;
-    pass->reader->packed = NULL;
+    pass->reader->packed = nullptr;
     if (archive_is_folder(source)) {
         (void)read_folder(pass, source, fault);
     } else if (open_backup(pass, source, fault) == 0) {
         const char *slash = strrchr(source, '/');
         struct archive_piece piece = {0};
-        bool is_piece =
-            archive_piece_parse(slash != NULL ? slash + 1 : source, &piece, &(uint32_t){0}) != NULL;
+        bool is_piece = archive_piece_parse(slash != nullptr ? slash + 1 : source, &piece,
+                                            &(uint32_t){0}) != nullptr;
         (void)read_file(pass, is_piece ? piece : (struct archive_piece){0}, fault);
     }
     close_outer(pass);
@@ -378,7 +378,7 @@ int archive_pass_source(const char *source, uint64_t limit, struct fault *fault)
 
 int archive_check_packed(const struct archive_reader *reader, struct fault *fault)
 {
-    if (reader->packed == NULL) {
+    if (reader->packed == nullptr) {
         return 0;
     }
     return fault_set(fault, FAULT_FAILED,

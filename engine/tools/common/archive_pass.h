@@ -30,7 +30,7 @@ struct archive_reader {
     /* The rest is valid in on_record() and after the read. */
     struct backup_header header; /* Of the file that reaches furthest so far, like the next. */
     struct record_origin origin;
-    const char *packed; /* The source, if it has ended before pieces that are packed; or NULL. */
+    const char *packed; /* The source, if it has ended before pieces that are packed; or nullptr. */
     uint64_t file_count;
     uint64_t first_offset;  /* Of the first file that was opened. */
     uint64_t first_time_ns; /* Of its first record; UINT64_MAX if it has none. */

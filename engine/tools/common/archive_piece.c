@@ -70,7 +70,7 @@ static bool take_number(const char **text, char separator, size_t digits, int ba
     if (**text != separator || strspn(*text + 1, base == 10 ? DIGITS : DIGITS "abcdef") != digits) {
         return false;
     }
-    *value = strtoull(*text + 1, NULL, base);
+    *value = strtoull(*text + 1, nullptr, base);
     *text += 1 + digits;
     return true;
 }
@@ -87,15 +87,15 @@ const char *archive_piece_parse(const char *name, struct archive_piece *piece, u
     uint64_t crc = 0;
     uint64_t number = 0;
     if (strspn(name, DIGITS) != OFFSET_DIGITS) {
-        return NULL;
+        return nullptr;
     }
     const char *rest = name + OFFSET_DIGITS;
-    *piece = (struct archive_piece){strtoull(name, NULL, 10), .exists = true};
+    *piece = (struct archive_piece){strtoull(name, nullptr, 10), .exists = true};
     piece->is_short = !take_number(&rest, '.', OFFSET_DIGITS, 10, &piece->end_offset);
     if (!piece->is_short && (!take_number(&rest, '-', LOG_DIGITS, 16, &piece->log) ||
                              !take_number(&rest, '-', CRC_DIGITS, 16, &crc) ||
                              piece->end_offset < piece->first_offset)) {
-        return NULL;
+        return nullptr;
     }
     if (rest[0] == '.' && rest[1] >= '1' && rest[1] <= '9') {
         (void)take_number(&rest, '.', strspn(rest + 1, DIGITS), 10, &number);
@@ -104,7 +104,7 @@ const char *archive_piece_parse(const char *name, struct archive_piece *piece, u
     piece->is_quiet = take_word(&rest, ".quiet");
     *group = (uint32_t)number;
     bool is_valid = number < GROUPS_MAX && piece->first_offset < BACKUP_OFFSET_LIMIT;
-    return is_valid && take_word(&rest, ".bak") ? rest : NULL;
+    return is_valid && take_word(&rest, ".bak") ? rest : nullptr;
 }
 
 const char *archive_path_tail(const char *path)
@@ -114,5 +114,5 @@ const char *archive_path_tail(const char *path)
         return path;
     }
     const char *slash = strchr(path + length - TAIL_BYTES, '/');
-    return slash != NULL ? slash + 1 : path + length - TAIL_BYTES;
+    return slash != nullptr ? slash + 1 : path + length - TAIL_BYTES;
 }

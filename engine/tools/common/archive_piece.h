@@ -38,7 +38,7 @@ bool archive_piece_precedes(struct archive_piece a, struct archive_piece b);
 const char *
 archive_piece_name(struct archive_piece piece, uint32_t group, char name[ARCHIVE_NAME_BYTES]);
 
-/* Read a name, except for the day. Returns what follows ".bak", or NULL for any other name. */
+/* Read a name, except for the day. Returns what follows ".bak", or nullptr for any other name. */
 MUST_USE const char *
 archive_piece_parse(const char *name, struct archive_piece *piece, uint32_t *group);
 

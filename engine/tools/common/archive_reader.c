@@ -72,7 +72,7 @@ static int plan_sources(struct archive_reader *reader, uint64_t *limits, struct 
             continue;
         }
         bool is_replaced = sample.first_offset >= first.first_offset;
-        if (later.name != NULL &&
+        if (later.name != nullptr &&
             ((is_needed && !is_replaced && archive_link_prove(&link, fault) != 0) ||
              (!reader->knows_order && check_order(&source, &later, is_replaced, fault) != 0))) {
             return fault_errno(fault);
@@ -90,7 +90,7 @@ static int plan_sources(struct archive_reader *reader, uint64_t *limits, struct 
 int archive_read(struct archive_reader *reader, struct fault *fault)
 {
     uint64_t *limits = calloc(reader->source_count, sizeof *limits);
-    ASSERT(limits != NULL);
+    ASSERT(limits != nullptr);
     if (reader->source_count > 1) {
         (void)plan_sources(reader, limits, fault);
     } else {
@@ -103,7 +103,7 @@ int archive_read(struct archive_reader *reader, struct fault *fault)
         }
     }
     free(limits);
-    if (fault->code == 0 && reader->file_count == 0 && reader->on_problem == NULL) {
+    if (fault->code == 0 && reader->file_count == 0 && reader->on_problem == nullptr) {
         fault_set(fault, FAULT_FAILED, "the pieces of %.200s were deleted during the read",
                   reader->sources[reader->source_count - 1]);
     }

@@ -26,7 +26,7 @@ static int descriptor_of(FILE *stream)
 bool command_has_colors(FILE *stream)
 {
     const char *no_color = getenv("NO_COLOR");
-    if (no_color != NULL && no_color[0] != '\0') {
+    if (no_color != nullptr && no_color[0] != '\0') {
         return false;
     }
     return isatty(descriptor_of(stream)) == 1;

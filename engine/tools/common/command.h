@@ -30,14 +30,15 @@ struct command {
     int (*run)(void *arguments);
 };
 
-/* Command `number` in the order of `thole --help` (engine/tools/main.c); NULL after the last. */
+/* Command `number` in the order of `thole --help` (engine/tools/main.c); nullptr after the last. */
 const struct command *command_at(uint32_t number);
 
 /* Parse a command line, whose argv[0] is "thole NAME", and run the command. A usage error ends the
  * program with FAULT_USAGE. */
 int command_run(const struct command *command, int argc, char **argv);
 
-/* The words of that command line as they were typed, then NULL; NULL if there was no memory. */
+/* The words of that command line as they were typed, then nullptr; nullptr if there was no memory.
+ */
 char *const *command_typed_words(void);
 
 /* Call `once`, which prints and returns an exit code. With `watch` repeat it every second until a

@@ -65,7 +65,7 @@ static void warn_overridden(const struct parser *parser, uint32_t place, const c
     const struct option_entry *entries = parser->list.entries;
     const struct option_row *row = entries[place].row;
     const char *earlier = parser->texts[place];
-    if (earlier != NULL && strcmp(earlier, text) != 0 && names_target(row)) {
+    if (earlier != nullptr && strcmp(earlier, text) != 0 && names_target(row)) {
         option_warn("--%s was given more than once: only its last value counts", row->name);
     }
     for (uint32_t i = 0; i < parser->list.count; i++) {
@@ -79,16 +79,16 @@ static void warn_overridden(const struct parser *parser, uint32_t place, const c
 static bool is_given(const struct parser *parser, const char *name)
 {
     const struct option_entry *entry = option_find(&parser->list, name);
-    return entry != NULL && parser->given[entry - parser->list.entries];
+    return entry != nullptr && parser->given[entry - parser->list.entries];
 }
 
 static void warn_without_effect(const struct parser *parser, const struct option_row *row)
 {
-    if (row->needs != NULL && !is_given(parser, row->needs)) {
+    if (row->needs != nullptr && !is_given(parser, row->needs)) {
         option_warn("--%s has no effect without --%s", row->name, row->needs);
     }
     for (uint32_t i = 0; i < sizeof row->void_with / sizeof row->void_with[0]; i++) {
-        if (row->void_with[i] != NULL && is_given(parser, row->void_with[i])) {
+        if (row->void_with[i] != nullptr && is_given(parser, row->void_with[i])) {
             option_warn("--%s has no effect with --%s", row->name, row->void_with[i]);
         }
     }
@@ -102,7 +102,7 @@ static int take_value(struct parser *parser, uint32_t place, const char *text)
     warn_overridden(parser, place, text);
     parser->given[place] = true;
     parser->texts[place] = text;
-    return (command->collect != NULL ? command->collect : option_apply)(
+    return (command->collect != nullptr ? command->collect : option_apply)(
         &parser->list.entries[place], text, command->arguments, &parser->fault);
 }
 
@@ -119,7 +119,7 @@ static int take_arguments(struct parser *parser, struct option_words words)
             *words_of(parser, entry) = words;
             return 0;
         }
-        if (entry->row->kind == OPTION_KIND_VALUE && entry->row->name == NULL) {
+        if (entry->row->kind == OPTION_KIND_VALUE && entry->row->name == nullptr) {
             if (take_value(parser, i, words.list[0]) != 0) {
                 return fault_errno(&parser->fault);
             }
@@ -138,11 +138,11 @@ static int take_arguments(struct parser *parser, struct option_words words)
 
 static int refuse_missing(const struct option_row *row, struct fault *fault)
 {
-    if (row->name != NULL) {
+    if (row->name != nullptr) {
         return option_refuse(fault, "--%s %s is required", row->name, row->value);
     }
-    return option_refuse(fault, "%s is missing%s%s", row->value, row->help == NULL ? "" : ": ",
-                         row->help == NULL ? "" : row->help);
+    return option_refuse(fault, "%s is missing%s%s", row->value, row->help == nullptr ? "" : ": ",
+                         row->help == nullptr ? "" : row->help);
 }
 
 static int finish(struct parser *parser)
@@ -153,14 +153,14 @@ static int finish(struct parser *parser)
             return refuse_missing(parser->list.entries[i].row, &parser->fault);
         }
     }
-    int code = command->check == NULL ? 0 : command->check(command->arguments, &parser->fault);
+    int code = command->check == nullptr ? 0 : command->check(command->arguments, &parser->fault);
     for (uint32_t i = 0; i < parser->list.count && code == 0; i++) {
         const struct option_entry *entry = &parser->list.entries[i];
         if (parser->given[i]) {
             warn_without_effect(parser, entry->row);
-        } else if (entry->row->if_absent != NULL) {
+        } else if (entry->row->if_absent != nullptr) {
             void *member = (char *)command->arguments + entry->base + entry->row->at;
-            code = entry->row->if_absent(entry->row, NULL, member, &parser->fault);
+            code = entry->row->if_absent(entry->row, nullptr, member, &parser->fault);
         }
     }
     return code;
@@ -203,7 +203,7 @@ static struct option_words split_rest(int *argc, char **argv)
     for (int i = 1; i < *argc; i++) {
         if (strcmp(argv[i], "--") == 0) {
             struct option_words rest = {*argc - i - 1, argv + i + 1};
-            argv[i] = NULL;
+            argv[i] = nullptr;
             *argc = i;
             return rest;
         }
@@ -218,12 +218,13 @@ static void keep_typed_words(int argc, char **argv)
     (void)snprintf(name, sizeof name, "%s", argv[0]);
     free(typed_words);
     typed_words = calloc((size_t)argc + sizeof name, sizeof *typed_words);
-    if (typed_words == NULL) {
+    if (typed_words == nullptr) {
         return;
     }
     uint32_t count = 0;
-    char *rest = NULL;
-    for (char *word = strtok_r(name, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
+    char *rest = nullptr;
+    for (char *word = strtok_r(name, " ", &rest); word != nullptr;
+         word = strtok_r(nullptr, " ", &rest)) {
         typed_words[count++] = word;
     }
     memcpy(typed_words + count, argv + 1, (size_t)(argc - 1) * sizeof *typed_words);
@@ -243,7 +244,7 @@ int command_run(const struct command *command, int argc, char **argv)
     option_list_init(&parser.list, command->options);
     for (uint32_t i = 0; i < parser.list.count; i++) {
         const struct option_row *row = parser.list.entries[i].row;
-        if (row->name != NULL) {
+        if (row->name != nullptr) {
             flags[count++] = (struct argp_option){
                 row->name, key_of(&parser.list, i), row->value, 0, row->help, 0};
         } else if (row->kind == OPTION_KIND_HEADING) {
@@ -256,6 +257,7 @@ int command_run(const struct command *command, int argc, char **argv)
     const struct argp argp = {
         .options = flags, .parser = parse_key, .args_doc = command->usage, .doc = command->help};
     argp_err_exit_status = FAULT_USAGE;
-    return argp_parse(&argp, argc, argv, 0, NULL, &parser) == 0 ? command->run(command->arguments)
-                                                                : FAULT_USAGE;
+    return argp_parse(&argp, argc, argv, 0, nullptr, &parser) == 0
+               ? command->run(command->arguments)
+               : FAULT_USAGE;
 }

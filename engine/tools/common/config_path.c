@@ -13,7 +13,7 @@ int config_path_absolute(const char *given, char path[PATH_MAX], struct fault *f
 {
     char folder[PATH_MAX] = "";
     bool relative = given[0] != '/' && given[0] != '\0';
-    if (relative && getcwd(folder, sizeof folder) == NULL) {
+    if (relative && getcwd(folder, sizeof folder) == nullptr) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot get the name of the current folder: %s",
                          strerror(errno));
     }
@@ -50,7 +50,7 @@ bool config_path_quote(const char *path, char *text, uint32_t text_bytes)
         int key_bytes = snprintf(key, sizeof key, "data = %s", text);
         struct config_text read = {.rest = {key, (uint32_t)key_bytes}};
         if (bytes > 0 && (uint32_t)bytes < text_bytes && config_text_next(&read, &line) &&
-            line.kind == CONFIG_LINE_KEY && line.error == NULL &&
+            line.kind == CONFIG_LINE_KEY && line.error == nullptr &&
             line.value.bytes == strlen(path) &&
             memcmp(line.value.text, path, line.value.bytes) == 0) {
             return true;

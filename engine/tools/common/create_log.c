@@ -56,20 +56,20 @@ int create_log_check_folder(const char *data, const char *known, struct fault *f
                   strerror(-result));
         return result;
     }
-    const char *allowed = known == NULL ? DATA_LOG_NAME DISK_FILE_UNFORMATTED : known;
-    const char *found = NULL;
-    while (found == NULL && folder_next(&folder)) {
+    const char *allowed = known == nullptr ? DATA_LOG_NAME DISK_FILE_UNFORMATTED : known;
+    const char *found = nullptr;
+    while (found == nullptr && folder_next(&folder)) {
         bool ignored = strcmp(folder.name, allowed) == 0 ||
                        strcmp(folder.name, "lost+found") == 0 || data_is_group_folder(folder.name);
-        found = ignored ? NULL : folder.name;
+        found = ignored ? nullptr : folder.name;
     }
-    if (found != NULL) {
+    if (found != nullptr) {
         fault_set(fault, FAULT_ENVIRONMENT, "%s is not empty: it holds `%s`; name another folder%s",
                   data, found,
-                  known == NULL ? ", or give --force to create the log beside these files" : "");
+                  known == nullptr ? ", or give --force to create the log beside these files" : "");
     }
     folder_close(&folder);
-    return found != NULL ? -ENOTEMPTY : 0;
+    return found != nullptr ? -ENOTEMPTY : 0;
 }
 
 int create_log_check_no_entries(const char *path, const char *advice, struct fault *fault)
@@ -126,7 +126,7 @@ int create_log_check(const char *data, struct fault *fault)
         return 0;
     }
     if (stat(path, &status) != 0) {
-        return create_log_check_folder(data, NULL, fault);
+        return create_log_check_folder(data, nullptr, fault);
     }
     if (S_ISBLK(status.st_mode)) {
         const char *advice =
@@ -183,7 +183,7 @@ static int make_folder(const char *data)
 {
     char parent[PATH_MAX];
     const char *slash = strrchr(data, '/');
-    if (slash != NULL && data_is_group_folder(slash + 1)) {
+    if (slash != nullptr && data_is_group_folder(slash + 1)) {
         (void)snprintf(parent, sizeof parent, "%.*s", (int)(slash - data), data);
         if (make_owned_folder(parent) == 0 && file_sync_entry(parent) != 0) {
             return -1;

@@ -58,8 +58,8 @@ create_log_from(const char *path, const struct log_source *source, struct fault 
 MUST_USE int create_log_folder(const char *data, bool *created, struct fault *fault);
 
 /* Check that a folder is empty, apart from what mkfs creates, the folders of groups and the file
- * `known`; with NULL, apart from what an interrupted format left, and the message offers --force.
- * Returns 0, or -errno with the fault set. */
+ * `known`; with nullptr, apart from what an interrupted format left, and the message offers
+ * --force. Returns 0, or -errno with the fault set. */
 MUST_USE int create_log_check_folder(const char *data, const char *known, struct fault *fault);
 
 /* Check that a device whose ends are zero holds no entries of a log either. `advice` ends the

@@ -13,10 +13,10 @@
 
 static struct {
     bool has_number; /* Of --group. */
-    const char *key; /* Of --group-by; NULL: not given. */
+    const char *key; /* Of --group-by; nullptr: not given. */
     uint32_t current;
     bool is_one_of_many;
-    const char *path;   /* NULL: no file was read yet. */
+    const char *path;   /* nullptr: no file was read yet. */
     struct config file; /* Large. */
 } groups;
 
@@ -27,7 +27,7 @@ read_choice(const struct option_row *row, const char *text, void *member, struct
 {
     (void)member;
     bool is_key = strcmp(row->name, "group-by") == 0;
-    if (is_key ? groups.has_number : groups.key != NULL) {
+    if (is_key ? groups.has_number : groups.key != nullptr) {
         return option_refuse(fault, "is one choice too many: give --group or --group-by");
     }
     groups.has_number = !is_key;
@@ -45,12 +45,12 @@ const struct option_row group_options[] = {
 
 bool groups_has_choice(void)
 {
-    return groups.has_number || groups.key != NULL;
+    return groups.has_number || groups.key != nullptr;
 }
 
 void groups_choose_among(uint32_t count)
 {
-    if (groups.key != NULL) {
+    if (groups.key != nullptr) {
         groups.current = config_group_of_key(groups.key, strlen(groups.key), count);
     }
 }
@@ -68,7 +68,7 @@ static int use_loaded(const char *path, struct fault *fault)
 
 int groups_load(const char *path, struct fault *fault)
 {
-    if (groups.path != NULL) {
+    if (groups.path != nullptr) {
         return 0;
     }
     return config_load(&groups.file, path, fault) != 0 ? fault_errno(fault)
@@ -77,7 +77,7 @@ int groups_load(const char *path, struct fault *fault)
 
 int groups_load_for_node(const char *path, struct fault *fault)
 {
-    if (groups.path != NULL) {
+    if (groups.path != nullptr) {
         return 0;
     }
     if (config_load_unresolved(&groups.file, path, fault) != 0 ||
@@ -102,7 +102,7 @@ void groups_renew_addresses(void)
 
 const struct config *groups_file(void)
 {
-    ASSERT(groups.path != NULL);
+    ASSERT(groups.path != nullptr);
     return &groups.file;
 }
 
@@ -113,7 +113,7 @@ void groups_replace_file(const struct config *file)
 
 struct group_choice groups_by_key(void)
 {
-    uint32_t count = groups.key != NULL ? groups_file()->group_count : 0;
+    uint32_t count = groups.key != nullptr ? groups_file()->group_count : 0;
     struct group_choice choice = {count, count, groups.current};
     while (count != 0 && choice.count_max < GROUPS_MAX &&
            config_group_of_key(groups.key, strlen(groups.key), choice.count_max + 1) ==
@@ -172,7 +172,7 @@ static ssize_t write_labelled(void *cookie, const char *text, size_t bytes)
     struct labelled_stream *stream = cookie;
     for (size_t at = 0; at < bytes;) {
         const char *newline = memchr(text + at, '\n', bytes - at);
-        size_t line_bytes = newline != NULL ? (size_t)(newline - text) + 1 - at : bytes - at;
+        size_t line_bytes = newline != nullptr ? (size_t)(newline - text) + 1 - at : bytes - at;
         size_t written = 0;
         if (stream->has_label && !stream->is_in_line) {
             /* One write, because the processes of several groups may share the stream. */
@@ -181,7 +181,7 @@ static ssize_t write_labelled(void *cookie, const char *text, size_t bytes)
                     (int)written, text + at);
         }
         (void)fwrite(text + at + written, 1, line_bytes - written, stream->plain);
-        stream->is_in_line = newline == NULL;
+        stream->is_in_line = newline == nullptr;
         at += line_bytes;
     }
     (void)fflush(stream->plain);
@@ -191,8 +191,8 @@ static ssize_t write_labelled(void *cookie, const char *text, size_t bytes)
 static FILE *open_labelled(struct labelled_stream *stream)
 {
     FILE *file = fopencookie(stream, "w", (cookie_io_functions_t){.write = write_labelled});
-    ASSERT(file != NULL);
-    (void)setvbuf(file, NULL, _IOLBF, 0);
+    ASSERT(file != nullptr);
+    (void)setvbuf(file, nullptr, _IOLBF, 0);
     return file;
 }
 
@@ -220,9 +220,9 @@ int groups_each(const struct groups_job *job)
     }
     ASSERT(!groups.is_one_of_many);
     int worst = 0;
-    void *saved = job->state != NULL ? malloc(job->state_bytes) : NULL;
-    if (job->state != NULL) {
-        ASSERT(saved != NULL);
+    void *saved = job->state != nullptr ? malloc(job->state_bytes) : nullptr;
+    if (job->state != nullptr) {
+        ASSERT(saved != nullptr);
         memcpy(saved, job->state, job->state_bytes);
     }
     groups.is_one_of_many = true;
@@ -230,7 +230,7 @@ int groups_each(const struct groups_job *job)
          groups.current++) {
         int code = run_labelled(job);
         worst = code > worst ? code : worst;
-        if (saved != NULL) {
+        if (saved != nullptr) {
             memcpy(job->state, saved, job->state_bytes);
         }
     }

@@ -200,7 +200,7 @@ int option_read_texts(const struct option_row *row,
         }
     }
     const char **list = realloc(texts->list, (texts->count + 1) * sizeof *list);
-    if (list == NULL) {
+    if (list == nullptr) {
         return option_refuse(fault, "does not fit into memory");
     }
     texts->list = list;
@@ -213,11 +213,11 @@ int option_read_choice(const struct option_row *row,
                        struct fault *fault)
 {
     char list[FAULT_TEXT_BYTES] = "";
-    for (uint32_t i = 0; row->choices[i] != NULL; i++) {
+    for (uint32_t i = 0; row->choices[i] != nullptr; i++) {
         if (option_is_word(text, row->choices[i])) {
             return store(row, i, member);
         }
-        const char *before = i == 0 ? "" : row->choices[i + 1] == NULL ? " or " : ", ";
+        const char *before = i == 0 ? "" : row->choices[i + 1] == nullptr ? " or " : ", ";
         size_t bytes = strlen(list);
         (void)snprintf(list + bytes, sizeof list - bytes, "%s%s", before, row->choices[i]);
     }
@@ -233,10 +233,10 @@ int option_default_config(const struct option_row *row,
     (void)text;
     const char **path = member;
     const char *from_environment = getenv(CONFIG_VARIABLE);
-    if (*path != NULL) {
+    if (*path != nullptr) {
         return 0;
     }
-    if (from_environment != NULL && from_environment[0] != '\0') {
+    if (from_environment != nullptr && from_environment[0] != '\0') {
         *path = from_environment;
     } else if (access(CONFIG_FILE_DEFAULT, F_OK) == 0) {
         *path = CONFIG_FILE_DEFAULT;
@@ -252,7 +252,7 @@ int option_default_config(const struct option_row *row,
 void option_list_init(struct option_list *list, const struct option_row *table)
 {
     struct option_entry open[TABLE_DEPTH_MAX] = {{table, 0}}; /* The next row of each table. */
-    uint32_t depth = table != NULL;
+    uint32_t depth = table != nullptr;
     list->count = 0;
     while (depth > 0) {
         const struct option_entry entry = open[depth - 1];
@@ -261,7 +261,7 @@ void option_list_init(struct option_list *list, const struct option_row *table)
         ASSERT(list->count < OPTIONS_MAX);
         if (entry.row->kind == OPTION_KIND_TABLE) {
             open[depth++] = (struct option_entry){entry.row->table, entry.base + entry.row->at};
-        } else if (entry.row->kind == OPTION_KIND_VALUE && entry.row->read == NULL) {
+        } else if (entry.row->kind == OPTION_KIND_VALUE && entry.row->read == nullptr) {
             depth--; /* The end of a table. */
         } else {
             list->entries[list->count++] = entry;
@@ -273,11 +273,11 @@ const struct option_entry *option_find(const struct option_list *list, const cha
 {
     for (uint32_t i = 0; i < list->count; i++) {
         const struct option_row *row = list->entries[i].row;
-        if (row->name != NULL && strcmp(row->name, name) == 0) {
+        if (row->name != nullptr && strcmp(row->name, name) == 0) {
             return &list->entries[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 int option_apply(const struct option_entry *entry,
@@ -294,7 +294,7 @@ int option_apply(const struct option_entry *entry,
     if (row->read(row, text, base + row->at, &cause) == 0) {
         return 0;
     }
-    return option_refuse(fault, "%s%s: `%.100s` %s", row->name == NULL ? "" : "--",
-                         row->name == NULL ? row->value : row->name, text == NULL ? "" : text,
+    return option_refuse(fault, "%s%s: `%.100s` %s", row->name == nullptr ? "" : "--",
+                         row->name == nullptr ? row->value : row->name, text == nullptr ? "" : text,
                          cause.text);
 }

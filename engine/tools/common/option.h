@@ -3,8 +3,8 @@
  * A row names a flag, and the member of the command's struct that gets its value:
  *
  *     {"wait", "TIME", "How long to wait (5s)", OPTION_DURATION(struct trim, wait_ns, 1, MAX_NS)},
- *     {"force", NULL, "Do not ask", OPTION_SWITCH(struct trim, force), .letter = 'f'},
- *     {NULL, "DATA", "the folder of a log", OPTION_TEXT(struct trim, data), .required = true},
+ *     {"force", nullptr, "Do not ask", OPTION_SWITCH(struct trim, force), .letter = 'f'},
+ *     {nullptr, "DATA", "the folder of a log", OPTION_TEXT(struct trim, data), .required = true},
  *
  * A row without a name is an argument; arguments are read in the order of their rows. Every kind of
  * value is read in one place, so all commands accept the same forms and give the same messages.
@@ -38,8 +38,8 @@ enum option_kind {
 };
 
 struct option_row {
-    const char *name;  /* Without dashes; NULL: an argument. */
-    const char *value; /* What the help text calls its value; NULL: the flag has none. */
+    const char *name;  /* Without dashes; nullptr: an argument. */
+    const char *value; /* What the help text calls its value; nullptr: the flag has none. */
     const char *help;  /* Of a required argument: what a message says if it is missing. */
     char letter;
     bool required;
@@ -48,7 +48,7 @@ struct option_row {
     const char *void_with[2];
     uint64_t min; /* Of a number, or of the length of a text. */
     uint64_t max;
-    const char *const *choices; /* Ends with NULL. */
+    const char *const *choices; /* Ends with nullptr. */
     option_reader *read;
     option_reader *if_absent; /* Called without a text if the flag was not given. */
     enum option_kind kind;
@@ -61,7 +61,7 @@ struct option_row {
 /* Words of the command line. */
 struct option_words {
     int count;
-    char **list; /* Ends with NULL. */
+    char **list; /* Ends with nullptr. */
 };
 
 /* The distinct values of a flag that may be repeated. They last until the process ends. */
@@ -73,7 +73,7 @@ struct option_texts {
 /* ---- What a row stores. A number goes into any integer or enum that holds `max`. ---- */
 
 #define OPTION_READ(type, member, reader)                                                          \
-    .read = (reader), .at = offsetof(type, member), .bytes = sizeof((type *)NULL)->member
+    .read = (reader), .at = offsetof(type, member), .bytes = sizeof((type *)nullptr)->member
 #define OPTION_WITHIN(type, member, reader, least, most)                                           \
     OPTION_READ(type, member, reader), .min = (least), .max = (most)
 
@@ -115,7 +115,7 @@ struct option_texts {
 #define OPTION_TABLE(rows) {.kind = OPTION_KIND_TABLE, .table = (rows)}
 
 #define OPTION_JSON(type, member)                                                                  \
-    {"json", NULL, "Print one JSON object", OPTION_SWITCH(type, member), .letter = 'j'}
+    {"json", nullptr, "Print one JSON object", OPTION_SWITCH(type, member), .letter = 'j'}
 
 /* Without `-c FILE` a command reads the configuration that this variable names, else the file of
  * this name in the current folder. */
@@ -133,7 +133,7 @@ option_reader option_read_constant, option_read_text, option_read_texts, option_
     option_read_duration, option_read_size, option_read_rate, option_read_percent,
     option_read_choice;
 
-/* Set a path that is NULL to the default configuration, if there is one. */
+/* Set a path that is nullptr to the default configuration, if there is one. */
 option_reader option_default_config;
 
 /* Set a usage error, which may quote the fault's previous text. Returns -EINVAL. */
@@ -156,10 +156,10 @@ struct option_list {
     } entries[OPTIONS_MAX];
 };
 
-/* List the rows of a table, which ends with {0} or is NULL, and of those that it includes. */
+/* List the rows of a table, which ends with {0} or is nullptr, and of those that it includes. */
 void option_list_init(struct option_list *list, const struct option_row *table);
 
-/* The flag of this name, or NULL. */
+/* The flag of this name, or nullptr. */
 const struct option_entry *option_find(const struct option_list *list, const char *name);
 
 /* Store a value in the command's struct. Returns 0, or -EINVAL with a fault that names the flag and

@@ -42,7 +42,7 @@ static struct label label_of(const char *host)
 static int find_node(const struct config *file, const char *host, uint8_t *id, struct fault *fault)
 {
     const struct label own = label_of(host);
-    unsigned long number = own.stem_bytes != 0 ? strtoul(host + own.stem_bytes, NULL, 10) : 0;
+    unsigned long number = own.stem_bytes != 0 ? strtoul(host + own.stem_bytes, nullptr, 10) : 0;
     uint8_t by_name = 0;
     uint8_t by_number = 0;
     for (uint32_t i = 0; i < file->node_count; i++) {

@@ -36,13 +36,13 @@ bool slow_disk_parse(const char *text, struct slow_disk *slow)
         return false;
     }
     (void)snprintf(words, sizeof words, "%s", text);
-    char *rest = NULL;
+    char *rest = nullptr;
     const char *word = strtok_r(words, ",", &rest);
-    if (word == NULL || !units_parse_duration(word, &parsed.delay_ns) ||
+    if (word == nullptr || !units_parse_duration(word, &parsed.delay_ns) ||
         parsed.delay_ns > DISK_SLOW_NS_MAX) {
         return false;
     }
-    while ((word = strtok_r(NULL, ",", &rest)) != NULL) {
+    while ((word = strtok_r(nullptr, ",", &rest)) != nullptr) {
         if (!parse_option(word, &parsed)) {
             return false;
         }

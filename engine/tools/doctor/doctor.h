@@ -49,7 +49,7 @@ struct doctor_rows {
 
 /* What shall run on the machine. */
 struct doctor_plan {
-    const char *config; /* The configuration file; NULL: the demo. */
+    const char *config; /* The configuration file; nullptr: the demo. */
     uint32_t node;
     uint64_t cluster;
     uint32_t group;       /* That is judged. */
@@ -69,12 +69,12 @@ struct doctor_plan {
     const char *spec_text;
     struct nic_spec spec;
     struct nic_address self; /* Port 0: not known. */
-    const char *host;        /* The node's host name; NULL: the file has an address, or the demo. */
-    const char *host_choice; /* If that has several addresses: which one the node uses. */
-    struct fault host_fault; /* Why a start refuses that name. */
+    const char *host; /* The node's host name; nullptr: the file has an address, or the demo. */
+    const char *host_choice;   /* If that has several addresses: which one the node uses. */
+    struct fault host_fault;   /* Why a start refuses that name. */
     struct fault family_fault; /* Why the port cannot serve the family of the address. */
     uint32_t frame_bytes_min;
-    const char *keys;        /* The node's key file; NULL: it has none. */
+    const char *keys;        /* The node's key file; nullptr: it has none. */
     bool creates_keys;       /* That file is missing, and the cluster gets one unasked. */
     struct fault keys_fault; /* It is missing otherwise. */
     bool has_mark;           /* The node has NODE_MARK_RUNNING on this machine. */
@@ -83,7 +83,7 @@ struct doctor_plan {
 /* Whether the node's address is known or not needed. */
 static inline bool doctor_has_address(const struct doctor_plan *plan)
 {
-    return plan->host == NULL || plan->self.port != 0;
+    return plan->host == nullptr || plan->self.port != 0;
 }
 
 /* Facts about the machine. A fault with code 0 means that start would not refuse it. */

@@ -35,7 +35,7 @@ static void try_socket(struct doctor_facts *facts, struct nic_address address, s
         .bind = address,
         .frame_bytes_min = facts->plan.frame_bytes_min,
     };
-    struct nic *nic = NULL;
+    struct nic *nic = nullptr;
     if (nic_socket_open(&nic, &mem, &config, fault) == 0) {
         facts->rx_buffer_bytes = nic_socket_facts(nic).rx_buffer_bytes;
         facts->tx_buffer_bytes = nic_socket_facts(nic).tx_buffer_bytes;
@@ -67,7 +67,7 @@ static void collect_interface(struct doctor_facts *facts)
         .frame_bytes_min = facts->plan.frame_bytes_min,
     };
     facts->shares_address = interface_shares_address(&needs);
-    survey_port(needs, facts->has_interface ? &facts->interface : NULL, &facts->port);
+    survey_port(needs, facts->has_interface ? &facts->interface : nullptr, &facts->port);
 }
 
 static int collect_driver(struct doctor_facts *facts, const char *device)
@@ -153,7 +153,7 @@ static bool has_ext4_journal(dev_t device)
     }
     const char *slash = strrchr(path, '/');
     char task[32];
-    return slash != NULL &&
+    return slash != nullptr &&
            file_read_line(task, sizeof task, "/sys/fs/ext4%s/journal_task", slash) &&
            strcmp(task, "<none>") != 0;
 }
@@ -201,7 +201,7 @@ static void check_owner(struct doctor_facts *facts)
     const struct doctor_plan *plan = &facts->plan;
     struct stat folder;
     struct stat log;
-    if (plan->config == NULL || doctor_node_runs(facts) || geteuid() == 0 ||
+    if (plan->config == nullptr || doctor_node_runs(facts) || geteuid() == 0 ||
         stat(plan->data, &folder) != 0 || !S_ISDIR(folder.st_mode) ||
         access(plan->log, R_OK | W_OK) == 0 || errno != EACCES) {
         return;
@@ -222,7 +222,7 @@ static void collect_log(struct doctor_facts *facts)
 {
     static struct offline offline; /* Large. */
     const struct doctor_plan *plan = &facts->plan;
-    if (plan->config == NULL || !facts->disk.log_found || facts->disk.log_locked) {
+    if (plan->config == nullptr || !facts->disk.log_found || facts->disk.log_locked) {
         return;
     }
     facts->log_denied = access(plan->log, R_OK) != 0;
@@ -232,7 +232,7 @@ static void collect_log(struct doctor_facts *facts)
     facts->log_judged = true;
     offline.cluster = plan->cluster;
     offline.node = (uint8_t)plan->node;
-    if (offline_open(&offline, plan->data, NULL, CHECKPOINT_BYTES_MAX, &facts->log) != 0) {
+    if (offline_open(&offline, plan->data, nullptr, CHECKPOINT_BYTES_MAX, &facts->log) != 0) {
         return;
     }
     facts->found = offline.found;
@@ -250,7 +250,7 @@ static void collect_keys(struct doctor_facts *facts)
     struct nic *nic = &unused;
     const struct port_owner owner = {facts->plan.cluster, (uint8_t)facts->plan.node};
     facts->keys = facts->plan.keys_fault;
-    if (facts->plan.keys != NULL && facts->keys.code == 0 && !facts->plan.creates_keys &&
+    if (facts->plan.keys != nullptr && facts->keys.code == 0 && !facts->plan.creates_keys &&
         port_keys_load(&nic, facts->plan.keys, owner, &facts->keys) == 0) {
         facts->accepts_plain = seal_facts(nic).plain_role != NIC_ROLE_NONE;
         (void)seal_unwrap(nic);
@@ -260,7 +260,7 @@ static void collect_keys(struct doctor_facts *facts)
 static void check_protection(struct doctor_facts *facts)
 {
     const struct doctor_plan *plan = &facts->plan;
-    if (facts->keys.code == 0 && plan->keys == NULL && facts->found.protection != 0) {
+    if (facts->keys.code == 0 && plan->keys == nullptr && facts->found.protection != 0) {
         key_file_fault_protection(plan->config, plan->node, &facts->keys);
         facts->keys.remedy[0] = '\0'; /* Turning keys off is no fix to recommend. */
     }

@@ -143,7 +143,7 @@ static void judge_layout(const struct doctor_facts *facts, struct doctor_rows *r
     const struct doctor_plan *plan = &facts->plan;
     char bytes[UNITS_TEXT_BYTES];
     struct doctor_row *row;
-    if (disk->is_device && (disk->log_found || disk->content == NULL)) {
+    if (disk->is_device && (disk->log_found || disk->content == nullptr)) {
         doctor_add(rows, condition, DOCTOR_OK, required, "a device has no holes");
         return;
     }
@@ -154,9 +154,10 @@ static void judge_layout(const struct doctor_facts *facts, struct doctor_rows *r
         return;
     }
     if (!disk->log_found) {
-        row = doctor_add(rows, condition, plan->config == NULL ? DOCTOR_OK : DOCTOR_NOTE, required,
-                         plan->config == NULL ? "the demo creates its own" : "there is no log yet");
-        if (plan->config != NULL) {
+        row = doctor_add(
+            rows, condition, plan->config == nullptr ? DOCTOR_OK : DOCTOR_NOTE, required,
+            plan->config == nullptr ? "the demo creates its own" : "there is no log yet");
+        if (plan->config != nullptr) {
             doctor_remedy(row, "thole format -c %s --node %u", name_quoted(plan->config).text,
                           plan->node);
         }
@@ -185,7 +186,7 @@ static void judge_layout(const struct doctor_facts *facts, struct doctor_rows *r
         return;
     }
     const char *slash = strrchr(plan->log, '/');
-    const struct name_text word = name_path(slash == NULL ? plan->log : slash + 1);
+    const struct name_text word = name_path(slash == nullptr ? plan->log : slash + 1);
     const char *name = word.text;
     doctor_remedy(row,
                   "cd %s && cp -p --attributes-only %s %s.new && dd if=%s of=%s.new bs=1M "
@@ -226,7 +227,7 @@ static void judge_log(const struct doctor_facts *facts, struct doctor_rows *rows
                                          : "but reads of the damaged records fail");
         doctor_remedy(row, "thole log verify %s", name_path(plan->data).text);
     } else if (recover_snapshot_is_bad(found)) {
-        uint32_t copy = found->snapshot_errors[0] != NULL ? 0 : 1;
+        uint32_t copy = found->snapshot_errors[0] != nullptr ? 0 : 1;
         doctor_add(rows, name, DOCTOR_NOTE, required,
                    "%s: %" PRIu64 " entries; copy %u of the snapshot at the log start is bad (%s): "
                    "the next start restores it from the other copy",
@@ -281,9 +282,9 @@ static void judge_disk_interrupts(const struct doctor_facts *facts, struct docto
     struct doctor_row *row = doctor_add(
         rows, name, known ? DOCTOR_WARNING : DOCTOR_NOTE, required,
         "--idle spin never yields%s; %s",
-        pinned                 ? ""
-        : plan->config == NULL ? ", and the demo runs it on the CPU of the disk's interrupts"
-                               : ", and may run on any CPU",
+        pinned                    ? ""
+        : plan->config == nullptr ? ", and the demo runs it on the CPU of the disk's interrupts"
+                                  : ", and may run on any CPU",
         where);
     doctor_remedy_run(row, plan, "--idle yield");
 }

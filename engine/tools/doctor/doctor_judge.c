@@ -89,7 +89,7 @@ void doctor_excuse_use(struct doctor_row *row, const struct doctor_facts *facts)
 
 void doctor_remedy_run(struct doctor_row *row, const struct doctor_plan *plan, const char *flags)
 {
-    if (plan->config != NULL) {
+    if (plan->config != nullptr) {
         doctor_remedy(row, "thole start -c %s --node %u %s", name_quoted(plan->config).text,
                       plan->node, flags);
     } else {
@@ -114,7 +114,7 @@ static void judge_cpus(const struct doctor_facts *facts, struct doctor_rows *row
 {
     const struct host *host = &facts->host;
     uint32_t allowed = host_list_count(host->allowed);
-    const char *required = facts->plan.config == NULL
+    const char *required = facts->plan.config == nullptr
                                ? "2: one for the replicas, one for the client"
                                : "2: one for the poller, one for the kernel";
     struct doctor_row *row =
@@ -132,10 +132,10 @@ static void remedy_quota(struct doctor_row *row, const struct quota *quota)
     static const char *const units[] = {".service", ".slice", ".scope"};
     const char *end = strrchr(quota->file, '/');
     const char *name = end;
-    while (name != NULL && name > quota->file && name[-1] != '/') {
+    while (name != nullptr && name > quota->file && name[-1] != '/') {
         name--;
     }
-    if (quota->is_read_only || name == NULL) {
+    if (quota->is_read_only || name == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
@@ -163,7 +163,7 @@ static void judge_quota(const struct doctor_facts *facts, struct doctor_rows *ro
     if (millicpus >= host_list_count(facts->host.allowed) * 1000) {
         return;
     }
-    uint32_t pollers = plan->config == NULL ? 2 : 1;
+    uint32_t pollers = plan->config == nullptr ? 2 : 1;
     bool enough = millicpus >= pollers * 1000;
     bool never_sleeps = plan->idle == IDLE_SPIN || plan->idle == IDLE_YIELD;
     bool scarce = never_sleeps || millicpus < pollers * 500;
@@ -212,7 +212,7 @@ static void judge_poller_cpu(const struct doctor_facts *facts, struct doctor_row
     if (plan->cpu_count == 0) {
         struct doctor_row *row = doctor_add(
             rows, "poller's CPU", spins ? DOCTOR_WARNING : DOCTOR_OK, required, "%s of %s",
-            plan->config == NULL ? "the one with the disk's interrupts," : "not pinned: any",
+            plan->config == nullptr ? "the one with the disk's interrupts," : "not pinned: any",
             host->allowed);
         int cpu = other_cpu(host, facts->disk.device.interrupt_cpu);
         if (spins && cpu >= 0 && (!plan->durable || facts->disk.device.queue_count == 1)) {
@@ -275,7 +275,7 @@ static void judge_clock(const struct doctor_facts *facts, struct doctor_rows *ro
         host->is_arm ? "arch_sys_counter: read without a system call"
                      : "tsc: read in 20 ns, without a system call",
         "%s (available: %s)", host->clock[0] == '\0' ? "unknown" : host->clock, host->clocks);
-    if (!is_best && strstr(host->clocks, best) != NULL) {
+    if (!is_best && strstr(host->clocks, best) != nullptr) {
         doctor_remedy(row,
                       "echo %s | sudo tee "
                       "/sys/devices/system/clocksource/clocksource0/current_clocksource",
@@ -371,10 +371,10 @@ static void judge_keys(const struct doctor_facts *facts, struct doctor_rows *row
                       "%s", facts->keys.remedy);
     } else if (facts->accepts_plain) {
         doctor_add(rows, "keys", DOCTOR_WARNING, required, "%.200s has `accept plain`", plan->keys);
-    } else if (plan->keys != NULL) {
+    } else if (plan->keys != nullptr) {
         doctor_add(rows, "keys", DOCTOR_OK, required, "%.200s%s", plan->keys,
                    plan->creates_keys ? ", which a new cluster on loopback gets by itself" : "");
-    } else if (plan->config != NULL) {
+    } else if (plan->config != nullptr) {
         doctor_add(rows, "keys", DOCTOR_NOTE, required,
                    "none: any sender that reaches the node can read and change the log");
     }

@@ -135,12 +135,12 @@ static inline uint32_t answers_slot_of(const struct config *config, uint8_t id)
     return i;
 }
 
-/* The answer of the node with this id, or NULL. */
+/* The answer of the node with this id, or nullptr. */
 static inline const struct node_answer *
 answers_find(const struct config *config, const struct node_answer *answers, uint8_t id)
 {
     uint32_t i = answers_slot_of(config, id);
-    return i < config->node_count ? &answers[i] : NULL;
+    return i < config->node_count ? &answers[i] : nullptr;
 }
 
 /* ---- One answer. ---- */

@@ -58,7 +58,7 @@ struct health {
                           until one is corrected and its node restarted. */
     raft_set slowed;   /* Nodes whose disk is slowed on request, which is healthy. */
     raft_set posix;    /* Nodes whose disk does not use io_uring, on request; likewise. */
-    const char *no_lifelines; /* Why no voter has a lifeline; or NULL. */
+    const char *no_lifelines; /* Why no voter has a lifeline; or nullptr. */
     raft_set behind;          /* Nodes that need entries below the leader's log start. */
     raft_set diverged;        /* Nodes that have committed entries which the leader lacks. */
     uint32_t note_count;      /* Reasons why the cluster is not healthy, causes before effects. */

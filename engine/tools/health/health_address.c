@@ -66,7 +66,7 @@ static bool is_forwarded(const struct health_nodes *nodes, uint8_t leader_id)
 static bool note_wrong_here(struct health *health, const struct health_nodes *nodes, uint32_t slot)
 {
     const struct config_node *node = &nodes->config->nodes[slot];
-    if (nodes->leader == NULL || is_forwarded(nodes, health->leader) ||
+    if (nodes->leader == nullptr || is_forwarded(nodes, health->leader) ||
         !differ(node->address, report_address(&nodes->leader->report, node->id))) {
         return false;
     }
@@ -113,7 +113,7 @@ void health_note_addresses(struct health *health, const struct health_nodes *nod
 
 void health_note_moved_member(struct health *health, const struct health_nodes *nodes)
 {
-    if (nodes->leader == NULL || !nodes->leader->report.is_complete) {
+    if (nodes->leader == nullptr || !nodes->leader->report.is_complete) {
         return;
     }
     struct nic_address from;

@@ -44,7 +44,7 @@ void health_warn_lifelines(struct health *health, const struct health_nodes *nod
         [LIFELINE_NO_LISTENER] = "cannot listen: see the node's messages",
         [LIFELINE_NO_CONNECTION] = "no connection to the leader: let firewalls and NATs pass TCP",
     };
-    if (nodes->leader == NULL || nodes->count < LIFELINE_VOTERS_MIN) {
+    if (nodes->leader == nullptr || nodes->count < LIFELINE_VOTERS_MIN) {
         return;
     }
     raft_set in[LIFELINE_STATES] = {0};
@@ -61,7 +61,7 @@ void health_warn_lifelines(struct health *health, const struct health_nodes *nod
         health->no_lifelines = in[LIFELINE_OWN_ADDRESS] != 0
                                    ? "the DPDK ports have their own addresses: " OWN_ADDRESS_REMEDY
                                : in[LIFELINE_OFF] != 0 ? causes[LIFELINE_OFF]
-                                                       : NULL;
+                                                       : nullptr;
         return;
     }
     if (!set_has(in[LIFELINE_WORKS], health->leader)) {

@@ -60,13 +60,13 @@ static void warn_different(struct health *health,
                            bool (*is_same)(const struct node_answer *, const struct node_answer *),
                            const char *what)
 {
-    const struct node_answer *first = NULL;
+    const struct node_answer *first = nullptr;
     raft_set same = 0;
     raft_set others = 0;
     for (uint32_t i = 0; i < nodes->count; i++) {
         const struct node_answer *answer = &nodes->answers[i];
         if (has_keys(answer)) {
-            first = first == NULL ? answer : first;
+            first = first == nullptr ? answer : first;
             *(is_same(first, answer) ? &same : &others) |= set_of(nodes->ids[i]);
         }
     }

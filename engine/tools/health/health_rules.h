@@ -10,7 +10,7 @@ struct health_nodes {
     const struct node_answer *answers; /* answers[i] is of config->nodes[i], ... */
     uint8_t ids[NODES_MAX];            /* ... whose id this is. */
     uint32_t count;
-    const struct node_answer *leader; /* NULL: there is none. */
+    const struct node_answer *leader; /* nullptr: there is none. */
     raft_set all;
     raft_set strays;
     raft_set with_process; /* They did not answer, but their processes run on this machine. */
@@ -28,7 +28,7 @@ struct health_nodes {
 
 static inline bool health_has_age(const struct health_nodes *nodes)
 {
-    return nodes->leader != NULL && answer_exceeds(nodes->leader, REPORT_log_age_in_force, 0);
+    return nodes->leader != nullptr && answer_exceeds(nodes->leader, REPORT_log_age_in_force, 0);
 }
 
 /* A rule adds its notes and warnings to `health`. */

@@ -12,8 +12,8 @@
 struct draft_request {
     const char *path;              /* Of the future file. */
     struct option_words addresses; /* None: one node on loopback. */
-    const char *data;              /* The folder above the nodes' folders; NULL: that of `path`. */
-    uint64_t size_bytes;           /* 0: the default, like the next two. */
+    const char *data;    /* The folder above the nodes' folders; nullptr: that of `path`. */
+    uint64_t size_bytes; /* 0: the default, like the next two. */
     uint64_t retention_bytes;
     uint32_t group_count;
     bool is_in_memory; /* The nodes have no log on disk. */

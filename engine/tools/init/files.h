@@ -18,7 +18,7 @@ struct files_key {
 struct files {
     uint32_t key_count;
     struct files_key keys[KEY_LINES_MAX]; /* The first one is that of the nodes. */
-    const char *config_path;              /* NULL: only keys are written. */
+    const char *config_path;              /* nullptr: only keys are written. */
     const char *config_text;
     uint32_t config_bytes;
     bool has_group; /* This group reads the nodes' file, and all users read the configuration. */

@@ -41,8 +41,8 @@ struct diff {
 };
 
 static const struct option_row diff_options[] = {
-    {NULL, "A", OFFLINE_DATA_HELP, OPTION_TEXT(struct diff, sides[0].data), .required = true},
-    {NULL, "B", OFFLINE_DATA_HELP, OPTION_TEXT(struct diff, sides[1].data), .required = true},
+    {nullptr, "A", OFFLINE_DATA_HELP, OPTION_TEXT(struct diff, sides[0].data), .required = true},
+    {nullptr, "B", OFFLINE_DATA_HELP, OPTION_TEXT(struct diff, sides[1].data), .required = true},
     OPTION_TABLE(offline_flags),
     {0},
 };
@@ -347,11 +347,11 @@ static int diff_run(void *arguments)
     struct diff *diff = arguments;
     struct fault fault = {0};
     struct side *sides = diff->sides;
-    if (offline_open(&sides[0].offline, sides[0].data, NULL, 0, &fault) != 0) {
+    if (offline_open(&sides[0].offline, sides[0].data, nullptr, 0, &fault) != 0) {
         return command_fail(&fault);
     }
     int code = 0;
-    if (offline_open(&sides[1].offline, sides[1].data, NULL, 0, &fault) == 0) {
+    if (offline_open(&sides[1].offline, sides[1].data, nullptr, 0, &fault) == 0) {
         if (check_clusters(diff, &fault) == 0) {
             code = diff_logs(diff);
         }

@@ -35,13 +35,13 @@ struct dump {
 };
 
 static const struct option_row dump_options[] = {
-    {"headers", NULL, "Print one line for each entry, without its records",
+    {"headers", nullptr, "Print one line for each entry, without its records",
      OPTION_SWITCH(struct dump, headers)},
-    {"text", NULL, "Print records as text, other bytes as \\xNN (the default)",
+    {"text", nullptr, "Print records as text, other bytes as \\xNN (the default)",
      OPTION_SET(struct dump, hex, false), .void_with = {"headers", "json"}},
-    {"hex", NULL, "Print records in hexadecimal", OPTION_SWITCH(struct dump, hex),
+    {"hex", nullptr, "Print records in hexadecimal", OPTION_SWITCH(struct dump, hex),
      .void_with = {"headers", "json"}},
-    {"all", NULL, "Also print stale entries and pages that hold no entry",
+    {"all", nullptr, "Also print stale entries and pages that hold no entry",
      OPTION_SWITCH(struct dump, all)},
     OPTION_TABLE(offline_flags_and_data),
     {0},
@@ -263,7 +263,7 @@ static void dump_records(struct dump *dump, const struct walk_item *item)
     const struct portion *portion = portion_of(item->entry);
     uint64_t offset = item->header.first_offset;
     struct record_header record;
-    if (portion != NULL) {
+    if (portion != nullptr) {
         dump_portion(dump, portion);
         for (uint32_t i = 0; !dump->lacks_batch && i < portion->count; i++) {
             dump->payload = record_scan_next(dump->scan, &record);

@@ -61,7 +61,7 @@ static json_t *bad_copies_json(const struct recovery *found)
 {
     json_t *list = json_array();
     for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
-        if (found->snapshot_errors[copy] != NULL) {
+        if (found->snapshot_errors[copy] != nullptr) {
             json_array_append_new(list, json_pack("{s:i, s:s}", "copy", (int)copy, "why",
                                                   found->snapshot_errors[copy]));
         }
@@ -110,8 +110,8 @@ static int print_json(struct verify *verify)
 static void print_bad_copies(const struct recovery *found)
 {
     for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
-        bool other = found->snapshot_errors[1 - copy] == NULL;
-        if (found->snapshot_errors[copy] != NULL) {
+        bool other = found->snapshot_errors[1 - copy] == nullptr;
+        if (found->snapshot_errors[copy] != nullptr) {
             printf("damaged   copy %u of the snapshot at the log's start: %s%s\n", copy,
                    found->snapshot_errors[copy],
                    other ? "; the next start restores it from the other copy" : "");
@@ -226,7 +226,7 @@ static int verify_run(void *arguments)
     }
     int code = groups_each(&(struct groups_job){verify->groups.count, GROUPS_IN_TURN, json,
                                                 verify_group, verify, verify, sizeof *verify});
-    return folder_groups_report(&verify->groups, json ? NULL : stdout, code);
+    return folder_groups_report(&verify->groups, json ? nullptr : stdout, code);
 }
 
 const struct command command_log_verify = {

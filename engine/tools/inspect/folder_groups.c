@@ -37,8 +37,8 @@ static bool is_single_log(const char *data)
 static int count_configured(struct folder_groups *groups, struct fault *fault)
 {
     static struct config file; /* Large. */
-    bool is_named = groups->config_path != NULL;
-    if (option_default_config(NULL, NULL, &groups->config_path, fault) != 0) {
+    bool is_named = groups->config_path != nullptr;
+    if (option_default_config(nullptr, nullptr, &groups->config_path, fault) != 0) {
         return fault_errno(fault);
     }
     if (config_load_unresolved(&file, groups->config_path, fault) != 0) {
@@ -63,7 +63,7 @@ static int count_configured(struct folder_groups *groups, struct fault *fault)
 
 int folder_groups_find(struct folder_groups *groups, const char *data, struct fault *fault)
 {
-    bool is_named = groups->config_path != NULL;
+    bool is_named = groups->config_path != nullptr;
     groups->data = data;
     groups->count = group_logs_count_places(data);
     if (is_single_log(data)) {
@@ -77,7 +77,7 @@ int folder_groups_find(struct folder_groups *groups, const char *data, struct fa
     }
     struct fault ignored = {0}; /* The report says that no configuration was compared. */
     if (count_configured(groups, is_named ? fault : &ignored) != 0) {
-        groups->config_path = NULL;
+        groups->config_path = nullptr;
     }
     return fault_errno(fault);
 }
@@ -109,13 +109,13 @@ int folder_groups_report(const struct folder_groups *groups, FILE *out, int code
     if (groups->found == 0 || (groups->count == 1 && code != 0)) {
         return code;
     }
-    if (out != NULL) {
+    if (out != nullptr) {
         fprintf(out, "%s holds %s; %s%s\n", name_shown(groups->data).text,
                 name_groups(groups->found, names),
-                groups->config_path != NULL
+                groups->config_path != nullptr
                     ? "compared with "
                     : "to detect a lost last group, name the configuration with ",
-                name_shown(groups->config_path != NULL ? groups->config_path : "-c FILE").text);
+                name_shown(groups->config_path != nullptr ? groups->config_path : "-c FILE").text);
     }
     if (missing != 0) {
         fault_set(&fault, FAULT_ENVIRONMENT,

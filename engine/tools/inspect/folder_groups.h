@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 struct folder_groups {
-    const char *config_path; /* Of -c; afterwards of the file that was compared, or NULL. */
+    const char *config_path; /* Of -c; afterwards of the file that was compared, or nullptr. */
     const char *data;
     uint32_t count; /* That it should have. */
     uint64_t found; /* Bit G: group G has its log. 0 also if DATA names a single log. */
@@ -29,8 +29,8 @@ folder_groups_find(struct folder_groups *groups, const char *data, struct fault 
 MUST_USE int
 folder_groups_check(const struct folder_groups *groups, const char *data, struct fault *fault);
 
-/* Print the groups to `out`, unless that is NULL, and a fault if one is missing. `code` is the exit
- * code of the work on them. Returns that of the command. */
+/* Print the groups to `out`, unless that is nullptr, and a fault if one is missing. `code` is the
+ * exit code of the work on them. Returns that of the command. */
 MUST_USE int folder_groups_report(const struct folder_groups *groups, FILE *out, int code);
 
 #endif

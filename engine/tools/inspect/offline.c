@@ -20,13 +20,14 @@ const struct option_row offline_flags[] = {
      OPTION_NUMBER(struct offline_options, from, 1, INT64_MAX)},
     {"to", "I", "Last Raft index, inclusive (the log's last)",
      OPTION_NUMBER(struct offline_options, to, 1, INT64_MAX)},
-    {"json", NULL, "Print JSON and nothing else", OPTION_SWITCH(struct offline_options, json),
+    {"json", nullptr, "Print JSON and nothing else", OPTION_SWITCH(struct offline_options, json),
      .letter = 'j'},
     {0},
 };
 
 const struct option_row offline_flags_and_data[] = {
-    {NULL, "DATA", OFFLINE_DATA_HELP, OPTION_TEXT(struct offline_options, data), .required = true},
+    {nullptr, "DATA", OFFLINE_DATA_HELP, OPTION_TEXT(struct offline_options, data),
+     .required = true},
     OPTION_TABLE(offline_flags),
     {0},
 };
@@ -62,7 +63,7 @@ static void entry_visit(void *context, const uint8_t *entry)
     if (commit_index > offline->commit_index) {
         offline->commit_index = commit_index;
     }
-    if (offline->visitor != NULL && offline->visitor->entry != NULL) {
+    if (offline->visitor != nullptr && offline->visitor->entry != nullptr) {
         offline->visitor->entry(offline->visitor->context, entry);
     }
 }
@@ -71,7 +72,7 @@ static void
 state_visit(void *context, const struct log_start *start, const void *bytes, uint32_t count)
 {
     struct offline *offline = context;
-    if (offline->visitor != NULL && offline->visitor->snapshot != NULL) {
+    if (offline->visitor != nullptr && offline->visitor->snapshot != nullptr) {
         offline->visitor->snapshot(offline->visitor->context, start, bytes, count);
     }
 }
@@ -196,7 +197,7 @@ const char *offline_kind_name(uint8_t entry_kind)
 
 static void print_reason(const struct walk_item *item)
 {
-    if (item->why == NULL) {
+    if (item->why == nullptr) {
         return;
     }
     if (item->status == WALK_TORN || item->status == WALK_BAD) {
@@ -333,7 +334,7 @@ json_t *offline_item_json(const struct walk_item *item)
         {"page", output_number_if(paged, item->page)},
         {0},
     });
-    ASSERT(object != NULL);
+    ASSERT(object != nullptr);
     if (walk_is_entry(item)) {
         int result = json_object_update_new(object, entry_json(item));
         ASSERT(result == 0);

@@ -47,7 +47,7 @@ struct offline {
     uint8_t node;     /* ... and node; 0: any. */
 };
 
-/* Open DATA and run recover() with the caller's visitor, which may be NULL. `extra_bytes` of
+/* Open DATA and run recover() with the caller's visitor, which may be nullptr. `extra_bytes` of
  * offline->tool.mem are left for the caller. Returns 0, or -errno, with nothing open. */
 MUST_USE int offline_open(struct offline *offline,
                           const char *data,

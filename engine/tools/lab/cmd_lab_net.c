@@ -11,7 +11,7 @@
 struct net_arguments {
     struct lab_arguments lab; /* First. */
     const char *hosts;
-    const char *others; /* NULL: all other hosts. */
+    const char *others; /* nullptr: all other hosts. */
     bool from;
     bool to;
     bool cuts_only;
@@ -23,11 +23,11 @@ struct net_arguments {
 
 static const struct option_row cut_options[] = {
     OPTION_TABLE(lab_options),
-    {"from", NULL, "Drop only packets from HOSTS", OPTION_SWITCH(struct net_arguments, from)},
-    {"to", NULL, "Drop only packets to HOSTS", OPTION_SWITCH(struct net_arguments, to)},
-    {NULL, "HOSTS", "one or two groups of hosts are needed",
+    {"from", nullptr, "Drop only packets from HOSTS", OPTION_SWITCH(struct net_arguments, from)},
+    {"to", nullptr, "Drop only packets to HOSTS", OPTION_SWITCH(struct net_arguments, to)},
+    {nullptr, "HOSTS", "one or two groups of hosts are needed",
      OPTION_TEXT(struct net_arguments, hosts), .required = true},
-    {NULL, "OTHERS", OPTION_TEXT(struct net_arguments, others)},
+    {nullptr, "OTHERS", OPTION_TEXT(struct net_arguments, others)},
     {0},
 };
 
@@ -48,7 +48,7 @@ static int cut(struct lab *lab, const void *context, struct fault *fault)
         return -EINVAL;
     }
     uint64_t others = ((1ull << lab->host_count) - 1) & ~hosts;
-    if (arguments->others != NULL &&
+    if (arguments->others != nullptr &&
         lab_arguments_hosts(lab, arguments->others, &others, fault) != 0) {
         return -EINVAL;
     }
@@ -65,7 +65,7 @@ static int cut(struct lab *lab, const void *context, struct fault *fault)
 
 static const struct option_row percent_options[] = {
     OPTION_TABLE(lab_options),
-    {NULL, "PERCENT", "a number from 0 to 100", OPTION_PERCENT(struct net_arguments, ppm),
+    {nullptr, "PERCENT", "a number from 0 to 100", OPTION_PERCENT(struct net_arguments, ppm),
      .required = true},
     {0},
 };
@@ -86,7 +86,7 @@ static const struct option_row flap_options[] = {
     OPTION_TABLE(lab_options),
     {"for", "TIME", "How long the link is down (500ms)",
      OPTION_DURATION(struct net_arguments, time_ns, 0, FLAP_NS_MAX)},
-    {NULL, "HOST", "one host is needed", OPTION_TEXT(struct net_arguments, hosts),
+    {nullptr, "HOST", "one host is needed", OPTION_TEXT(struct net_arguments, hosts),
      .required = true},
     {0},
 };
@@ -104,7 +104,7 @@ static int flap(struct lab *lab, const void *context, struct fault *fault)
 
 static const struct option_row heal_options[] = {
     OPTION_TABLE(lab_options),
-    {"cuts", NULL, "End only partitions; loss and duplication continue",
+    {"cuts", nullptr, "End only partitions; loss and duplication continue",
      OPTION_SWITCH(struct net_arguments, cuts_only)},
     {0},
 };

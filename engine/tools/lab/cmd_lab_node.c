@@ -21,7 +21,7 @@ struct node_arguments {
 
 static const struct option_row node_options[] = {
     OPTION_TABLE(lab_options),
-    {NULL, "NODE", "a node's number is needed", OPTION_WORDS(struct node_arguments, nodes),
+    {nullptr, "NODE", "a node's number is needed", OPTION_WORDS(struct node_arguments, nodes),
      .required = true},
     {0},
 };
@@ -90,9 +90,9 @@ static const struct option_row slow_options[] = {
      OPTION_PERCENT(struct node_arguments, slow.share)},
     {"seed", "N", "Seed of the random choice (a new one, printed)",
      OPTION_NUMBER(struct node_arguments, slow.seed, 1, UINT64_MAX)},
-    {NULL, "NODE", "a node's number is needed", OPTION_TEXT(struct node_arguments, slow_node),
+    {nullptr, "NODE", "a node's number is needed", OPTION_TEXT(struct node_arguments, slow_node),
      .required = true},
-    {NULL, "TIME", "a time, or `off`, is needed",
+    {nullptr, "TIME", "a time, or `off`, is needed",
      OPTION_WITHIN(struct node_arguments, slow.delay_ns, read_delay, 0, DISK_SLOW_NS_MAX),
      .required = true},
     {0},
@@ -102,7 +102,7 @@ static int slow_down(struct lab *lab, const void *context, struct fault *fault)
 {
     const struct node_arguments *arguments = context;
     const struct slow_disk *slow = &arguments->slow;
-    struct disk_slow_settings *settings = NULL;
+    struct disk_slow_settings *settings = nullptr;
     char path[PATH_MAX];
     uint32_t number = 0;
     if (lab_arguments_node(lab, arguments->slow_node, &number, fault) != 0) {

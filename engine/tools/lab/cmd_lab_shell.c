@@ -13,13 +13,13 @@
 
 struct shell_arguments {
     struct lab_arguments lab; /* First. */
-    const char *host;         /* NULL: not given. */
+    const char *host;         /* nullptr: not given. */
     struct option_words command;
 };
 
 static const struct option_row shell_options[] = {
     OPTION_TABLE(lab_options),
-    {NULL, "HOST", OPTION_TEXT(struct shell_arguments, host)},
+    {nullptr, "HOST", OPTION_TEXT(struct shell_arguments, host)},
     OPTION_REST(struct shell_arguments, command),
     {0},
 };
@@ -45,22 +45,22 @@ static void set_environment(const struct lab *lab)
 static void exec_shell(const struct lab *lab, uint32_t host)
 {
     const char *shell = getenv("SHELL");
-    shell = shell != NULL && shell[0] != '\0' ? shell : "/bin/sh";
+    shell = shell != nullptr && shell[0] != '\0' ? shell : "/bin/sh";
     const char *base = strrchr(shell, '/');
-    base = base != NULL ? base + 1 : shell;
+    base = base != nullptr ? base + 1 : shell;
     char prompt[64];
     (void)snprintf(prompt, sizeof prompt, "lab %s$ ", lab->hosts[host].name);
     (void)setenv("PS1", prompt, 1);
     int file = strcmp(base, "bash") == 0 ? memfd_create("thole-lab-rc", 0) : -1;
     if (file < 0) {
-        (void)execl(shell, shell, (char *)NULL);
+        (void)execl(shell, shell, (char *)nullptr);
         return;
     }
     char path[64];
     dprintf(file, "[ -r ~/.bashrc ] && . ~/.bashrc\nPS1='(lab %s) '\"$PS1\"\n",
             lab->hosts[host].name);
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", file);
-    (void)execl(shell, shell, "--rcfile", path, (char *)NULL);
+    (void)execl(shell, shell, "--rcfile", path, (char *)nullptr);
 }
 
 static uint32_t default_host(const struct lab *lab)
@@ -79,7 +79,7 @@ static int run_shell(struct lab *lab, const void *context, struct fault *fault)
     const struct shell_arguments *arguments = context;
     const struct option_words *command = &arguments->command;
     uint32_t host = default_host(lab);
-    int result = arguments->host != NULL ? lab_find_host(lab, arguments->host, &host, fault) : 0;
+    int result = arguments->host != nullptr ? lab_find_host(lab, arguments->host, &host, fault) : 0;
     lab_close(lab);
     if (result != 0 || lab_visit(lab, host, fault) != 0) {
         return fault_errno(fault);

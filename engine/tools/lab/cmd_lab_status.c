@@ -36,15 +36,15 @@ static const char *process_state(const struct lab *lab, uint32_t number)
     return process_is_stopped(process) ? "paused" : "running";
 }
 
-/* The settings of a node's slow disk; NULL: the node has never run. */
+/* The settings of a node's slow disk; nullptr: the node has never run. */
 static struct disk_slow_settings *find_slow_disk(const struct lab *lab, uint32_t number)
 {
     char path[PATH_MAX];
-    struct disk_slow_settings *settings = NULL;
+    struct disk_slow_settings *settings = nullptr;
     struct fault ignored = {0};
     lab_path(lab, LAB_SLOW, number, path);
     bool is_there = access(path, F_OK) == 0 && disk_slow_map(path, &settings, &ignored) == 0;
-    return is_there ? settings : NULL;
+    return is_there ? settings : nullptr;
 }
 
 /* ---- Text. ---- */
@@ -62,7 +62,7 @@ static void print_nodes(const struct lab *lab)
         } else {
             printf("process %" PRId64, lab->nodes[i - 1].pid);
         }
-        if (settings != NULL && atomic_load(&settings->delay_ns) > 0) {
+        if (settings != nullptr && atomic_load(&settings->delay_ns) > 0) {
             printf("  SLOW DISK: ");
             slow_disk_print(settings, stdout);
         }
@@ -73,7 +73,7 @@ static void print_nodes(const struct lab *lab)
 static void print_pairs(const json_t *faults, const char *name, const char *between)
 {
     size_t i = 0;
-    json_t *pair = NULL;
+    json_t *pair = nullptr;
     json_array_foreach(json_object_get(faults, name), i, pair)
     {
         printf("cut      %s %s %s\n", json_string_value(json_array_get(pair, 0)), between,
@@ -104,7 +104,7 @@ static void print_faults(const json_t *faults)
 
 static json_t *slow_object(const struct disk_slow_settings *settings)
 {
-    if (settings == NULL || atomic_load(&settings->delay_ns) == 0) {
+    if (settings == nullptr || atomic_load(&settings->delay_ns) == 0) {
         return json_null();
     }
     return json_pack("{s:I, s:f, s:I}", "delay_ns", (json_int_t)atomic_load(&settings->delay_ns),
@@ -141,10 +141,10 @@ static json_t *hosts_array(const struct lab *lab)
     return hosts;
 }
 
-/* Releases `faults`. `cluster` is NULL in a lab without nodes. */
+/* Releases `faults`. `cluster` is nullptr in a lab without nodes. */
 static int print_json(const struct lab *lab, json_t *faults, const struct cluster_view *cluster)
 {
-    json_t *status = cluster != NULL
+    json_t *status = cluster != nullptr
                          ? status_object(&cluster->config, cluster->answers, &cluster->health)
                          : json_null();
     return output_print_json(json_pack("{s:s, s:s, s:b, s:I, s:o, s:o, s:o, s:o}", "dir", lab->dir,
@@ -202,7 +202,7 @@ static int status_run(void *context)
     lab_close(lab);
     view.json = arguments->json;
     view.faults = switch_faults(lab, &fault);
-    if (view.faults == NULL || (lab->node_count > 0 && visit_home(&view, &fault) != 0)) {
+    if (view.faults == nullptr || (lab->node_count > 0 && visit_home(&view, &fault) != 0)) {
         json_decref(view.faults);
         return command_fail(&fault);
     }
@@ -214,8 +214,8 @@ static int status_run(void *context)
         print_faults(view.faults);
     }
     const struct cluster_flags flags = {view.path, view.json, .look = cluster_look_at_health};
-    int code = lab->node_count > 0 ? cluster_run(&flags, NULL, print_group, &view)
-               : view.json         ? print_json(lab, json_incref(view.faults), NULL)
+    int code = lab->node_count > 0 ? cluster_run(&flags, nullptr, print_group, &view)
+               : view.json         ? print_json(lab, json_incref(view.faults), nullptr)
                                    : 0;
     json_decref(view.faults);
     return code;
@@ -230,6 +230,6 @@ const struct command command_lab_status = {
         "faults, and otherwise with 1."
         "\vExample:\n  thole lab status",
     .options = status_options,
-    .arguments = &(struct status_arguments){.lab.dir = NULL},
+    .arguments = &(struct status_arguments){.lab.dir = nullptr},
     .run = status_run,
 };

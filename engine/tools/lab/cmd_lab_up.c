@@ -24,7 +24,7 @@
 
 struct up_arguments {
     struct lab_arguments lab; /* First. */
-    const char *net;          /* NULL: not given. So is 0 in the next three. */
+    const char *net;          /* nullptr: not given. So is 0 in the next three. */
     uint32_t nodes;
     uint32_t groups;
     uint64_t size_bytes;
@@ -39,7 +39,7 @@ struct up_arguments {
 };
 
 static const char *const durability_names[] = {
-    [CONFIG_DSYNC] = "dsync", [CONFIG_MEMORY] = "memory", NULL};
+    [CONFIG_DSYNC] = "dsync", [CONFIG_MEMORY] = "memory", nullptr};
 
 static const struct option_row up_options[] = {
     OPTION_TABLE(lab_options),
@@ -59,9 +59,9 @@ static const struct option_row up_options[] = {
      OPTION_GIVEN(struct up_arguments, idle_given)},
     {"hosts", "NAMES", "Create these hosts too, separated by commas, without nodes",
      OPTION_TEXT(struct up_arguments, hosts)},
-    {"no-nodes", NULL, "Create only the network, with the hosts of --hosts",
+    {"no-nodes", nullptr, "Create only the network, with the hosts of --hosts",
      OPTION_SWITCH(struct up_arguments, no_nodes)},
-    {"hold", NULL,
+    {"hold", nullptr,
      "Stay in the foreground, and remove the lab on SIGINT or SIGTERM, or when killed",
      OPTION_SWITCH(struct up_arguments, hold)},
     {0},
@@ -70,10 +70,10 @@ static const struct option_row up_options[] = {
 static int up_check(void *context, struct fault *fault)
 {
     const struct up_arguments *arguments = context;
-    bool wants_nodes = arguments->net != NULL || arguments->nodes != 0 || arguments->groups != 0 ||
-                       arguments->size_bytes != 0 || arguments->durability_given ||
-                       arguments->idle_given;
-    if (arguments->no_nodes && (arguments->hosts == NULL || wants_nodes)) {
+    bool wants_nodes = arguments->net != nullptr || arguments->nodes != 0 ||
+                       arguments->groups != 0 || arguments->size_bytes != 0 ||
+                       arguments->durability_given || arguments->idle_given;
+    if (arguments->no_nodes && (arguments->hosts == nullptr || wants_nodes)) {
         return option_refuse(fault, "--no-nodes needs --hosts, and allows no option for nodes");
     }
     return 0;
@@ -149,10 +149,10 @@ static int add_hosts(struct lab *lab, const struct up_arguments *arguments, stru
     if (lab->node_count > 0 && result == 0) {
         result = add_host(lab, LAB_HOME, 0, fault);
     }
-    char *rest = NULL;
-    (void)snprintf(names, sizeof names, "%s", arguments->hosts != NULL ? arguments->hosts : "");
-    for (char *name = strtok_r(names, ",", &rest); name != NULL && result == 0;
-         name = strtok_r(NULL, ",", &rest)) {
+    char *rest = nullptr;
+    (void)snprintf(names, sizeof names, "%s", arguments->hosts != nullptr ? arguments->hosts : "");
+    for (char *name = strtok_r(names, ",", &rest); name != nullptr && result == 0;
+         name = strtok_r(nullptr, ",", &rest)) {
         result = add_host(lab, name, 0, fault);
     }
     return result;
@@ -165,7 +165,7 @@ static int check_old_config(const struct lab *lab,
                             const char *spec,
                             struct fault *fault)
 {
-    const char *differs = NULL;
+    const char *differs = nullptr;
     if (arguments->nodes != 0 && arguments->nodes != config->node_count) {
         differs = "--nodes";
     } else if (arguments->groups != 0 && arguments->groups != config->group_count) {
@@ -174,10 +174,10 @@ static int check_old_config(const struct lab *lab,
         differs = "--size";
     } else if (arguments->durability_given && arguments->durability != config->durability) {
         differs = "--durability";
-    } else if (arguments->net != NULL && strcmp(spec, config->spec) != 0) {
+    } else if (arguments->net != nullptr && strcmp(spec, config->spec) != 0) {
         differs = "--net";
     }
-    if (differs != NULL) {
+    if (differs != nullptr) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%.200s holds the cluster of an earlier lab, and %s contradicts its cluster.ini: "
                   "omit that option, use another --dir, or delete the old cluster with `thole lab "
@@ -199,7 +199,7 @@ static int find_cluster(struct lab *lab,
     char spec[NIC_SPEC_BYTES] = "";
     lab_path(lab, LAB_CONFIG, 0, path);
     *is_new = access(path, F_OK) != 0;
-    const char *net = arguments->net != NULL ? arguments->net : "af_packet";
+    const char *net = arguments->net != nullptr ? arguments->net : "af_packet";
     struct lab_cluster cluster = {
         .node_count = arguments->nodes != 0 ? arguments->nodes : UP_NODES,
         .group_count = arguments->groups != 0 ? arguments->groups : 1,
@@ -323,7 +323,7 @@ static int make_lab(struct lab *lab, const struct up_arguments *arguments, struc
 static void print_lab(const struct lab *lab, const struct up_arguments *arguments)
 {
     const char *dir = lab_arguments_dir(&arguments->lab);
-    bool is_default = arguments->lab.dir == NULL;
+    bool is_default = arguments->lab.dir == nullptr;
     const char *option = is_default ? "" : " --dir ";
     const struct name_text word = name_quoted(dir);
     const char *value = is_default ? "" : word.text;
@@ -346,7 +346,7 @@ static int hold(struct lab *lab, const sigset_t *signals)
 {
     struct timespec look = {.tv_nsec = 200000000};
     lab_close(lab); /* Other commands need the lock. */
-    while (sigtimedwait(signals, NULL, &look) < 0) {
+    while (sigtimedwait(signals, nullptr, &look) < 0) {
         if (!process_is_alive(lab->keeper)) {
             return 0; /* After `thole lab down`, or a crash. */
         }
@@ -385,7 +385,7 @@ static int up_run(void *context)
         return command_fail(&fault);
     }
     if (arguments->hold) {
-        (void)sigprocmask(SIG_BLOCK, &signals, NULL);
+        (void)sigprocmask(SIG_BLOCK, &signals, nullptr);
     }
     if (make_lab(&lab, arguments, &fault) != 0) {
         if (made && lab.life != LAB_ALIVE) {
@@ -406,7 +406,7 @@ static int up_run(void *context)
 
 static const struct option_row down_options[] = {
     OPTION_TABLE(lab_options),
-    {"remove", NULL, "Delete its configuration, key and data too",
+    {"remove", nullptr, "Delete its configuration, key and data too",
      OPTION_SWITCH(struct up_arguments, remove)},
     {0},
 };
@@ -461,6 +461,6 @@ const struct command command_lab_down = {
             "`thole lab up`. After a crash of the lab this removes its remains."
             "\vExample:\n  thole lab down --remove",
     .options = down_options,
-    .arguments = &(struct up_arguments){.lab.dir = NULL},
+    .arguments = &(struct up_arguments){.lab.dir = nullptr},
     .run = down_run,
 };

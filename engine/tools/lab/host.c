@@ -89,7 +89,7 @@ void lab_set_path(void)
 {
     char path[PATH_MAX];
     const char *old = getenv("PATH");
-    int bytes = snprintf(path, sizeof path, "%s%s", old != NULL ? old : "/usr/bin", PATH_ADDED);
+    int bytes = snprintf(path, sizeof path, "%s%s", old != nullptr ? old : "/usr/bin", PATH_ADDED);
     if (bytes > 0 && (size_t)bytes < sizeof path) {
         (void)setenv("PATH", path, 1);
     }
@@ -99,7 +99,7 @@ void lab_set_path(void)
 static int stream_open(const char *text)
 {
     int fd = memfd_create("thole-lab", MFD_CLOEXEC);
-    size_t bytes = text == NULL ? 0 : strlen(text);
+    size_t bytes = text == nullptr ? 0 : strlen(text);
     if (fd >= 0 && bytes > 0 && pwrite(fd, text, bytes, 0) != (ssize_t)bytes) {
         (void)close(fd);
         return -1;
@@ -144,7 +144,7 @@ static void failed_tool_fault(const char *const *command, int fd, struct fault *
     message[bytes < 0 ? 0 : bytes] = '\0';
     message[strcspn(message, "\n")] = '\0';
     fault_set(fault, FAULT_ENVIRONMENT, "`%.32s %.32s` failed: %s", command[0],
-              command[1] != NULL ? command[1] : "",
+              command[1] != nullptr ? command[1] : "",
               message[0] != '\0' ? message : "without a message");
 }
 
@@ -158,7 +158,7 @@ static void read_output(int fd, struct lab_text *output)
 int lab_run(const struct lab *lab, uint32_t host, const struct lab_tool *tool, struct fault *fault)
 {
     const char *const *command = tool->words;
-    int streams[3] = {stream_open(tool->input), stream_open(NULL), stream_open(NULL)};
+    int streams[3] = {stream_open(tool->input), stream_open(nullptr), stream_open(nullptr)};
     int status = -1;
     pid_t pid = streams[0] < 0 || streams[1] < 0 || streams[2] < 0 ? -1 : fork();
     if (pid == 0) {
@@ -178,7 +178,7 @@ int lab_run(const struct lab *lab, uint32_t host, const struct lab_tool *tool, s
     } else if (status != 0) {
         result = -EIO;
         failed_tool_fault(command, streams[2], fault);
-    } else if (tool->output != NULL) {
+    } else if (tool->output != nullptr) {
         read_output(streams[1], tool->output);
     }
     for (uint32_t i = 0; i < 3; i++) {
@@ -193,7 +193,7 @@ static bool find_tool(const char *name)
 {
     const char *path = getenv("PATH");
     char folders[2 * PATH_MAX];
-    (void)snprintf(folders, sizeof folders, "%s%s", path != NULL ? path : "", PATH_ADDED);
+    (void)snprintf(folders, sizeof folders, "%s%s", path != nullptr ? path : "", PATH_ADDED);
     char file[PATH_MAX];
     return file_search(folders, name, X_OK, file);
 }

@@ -30,9 +30,9 @@ MUST_USE int lab_enter(const struct lab *lab, uint32_t host, bool among_nodes);
 MUST_USE int lab_visit(const struct lab *lab, uint32_t host, struct fault *fault);
 
 struct lab_tool {
-    const char *const *words; /* Program name and arguments, then NULL. */
-    const char *input;        /* NULL: none. */
-    struct lab_text *output;  /* NULL: ignored. */
+    const char *const *words; /* Program name and arguments, then nullptr. */
+    const char *input;        /* nullptr: none. */
+    struct lab_text *output;  /* nullptr: ignored. */
 };
 
 /* Run a tool at a host and wait for it. Returns 0; or -errno with the fault set, when the tool is

@@ -78,7 +78,7 @@ static void run_keeper(const struct lab *lab, int pipe_fd, const uid_t ids[2], b
     (void)signal(SIGHUP, SIG_IGN);
     (void)signal(SIGINT, SIG_IGN);
     (void)signal(SIGTERM, SIG_IGN);
-    const char *failed = NULL;
+    const char *failed = nullptr;
     if (lab->user_namespace && process_map_to_root(ids[0], (gid_t)ids[1]) != 0) {
         failed = "mapping the user's id";
     } else if (tied && prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) {
@@ -90,11 +90,11 @@ static void run_keeper(const struct lab *lab, int pipe_fd, const uid_t ids[2], b
     } else {
         bridge_skip_firewall();
     }
-    struct report report = {.error = failed != NULL ? errno : 0};
-    (void)snprintf(report.step, sizeof report.step, "%s", failed != NULL ? failed : "");
+    struct report report = {.error = failed != nullptr ? errno : 0};
+    (void)snprintf(report.step, sizeof report.step, "%s", failed != nullptr ? failed : "");
     (void)prctl(PR_SET_NAME, "thole-lab");
     (void)!write(out, &report, sizeof report);
-    if (failed != NULL) {
+    if (failed != nullptr) {
         _exit(1);
     }
     (void)close(out);
@@ -158,7 +158,7 @@ int keeper_start(struct lab *lab, bool tied, struct fault *fault)
     }
     unsigned long flags = SIGCHLD | CLONE_NEWNET | CLONE_NEWPID;
     flags |= lab->user_namespace ? CLONE_NEWUSER : 0;
-    long pid = syscall(SYS_clone, flags, NULL, NULL, NULL, 0UL);
+    long pid = syscall(SYS_clone, flags, nullptr, nullptr, nullptr, 0UL);
     if (pid == 0) {
         run_keeper(lab, ends[1], ids, tied);
     }

@@ -31,7 +31,7 @@ void lab_path(const struct lab *lab, const char *name, uint32_t number, char pat
 {
     char file[NAME_MAX];
     const char *place = strstr(name, "%u");
-    if (place != NULL) {
+    if (place != nullptr) {
         (void)snprintf(file, sizeof file, "%.*s%u%s", (int)(place - name), name, number, place + 2);
     } else {
         (void)snprintf(file, sizeof file, "%s", name);
@@ -108,7 +108,7 @@ int lab_save(const struct lab *lab, struct fault *fault)
     lab_path(lab, LAB_FILE, 0, path);
     lab_path(lab, LAB_FILE ".new", 0, part);
     json_t *object = lab_object(lab);
-    bool written = object != NULL && json_dump_file(object, part, JSON_INDENT(2)) == 0 &&
+    bool written = object != nullptr && json_dump_file(object, part, JSON_INDENT(2)) == 0 &&
                    rename(part, path) == 0;
     json_decref(object);
     if (!written) {
@@ -140,10 +140,10 @@ static bool copy_word(char *to, size_t bytes, const char *word)
 
 static bool read_host(json_t *object, struct lab_host *host)
 {
-    const char *name = NULL;
-    const char *address = NULL;
+    const char *name = nullptr;
+    const char *address = nullptr;
     json_int_t inode = 0;
-    json_t *node = NULL;
+    json_t *node = nullptr;
     if (json_unpack(object, "{s:s, s:s, s:I, s:o}", "name", &name, "address", &address, "inode",
                     &inode, "node", &node) != 0) {
         return false;
@@ -192,9 +192,9 @@ static bool read_object(struct lab *lab, json_t *object)
     const char *boot = "";
     const char *spec = "";
     const char *idle = "";
-    json_t *keeper = NULL;
-    json_t *hosts = NULL;
-    json_t *nodes = NULL;
+    json_t *keeper = nullptr;
+    json_t *hosts = nullptr;
+    json_t *nodes = nullptr;
     json_int_t inode = 0;
     if (json_unpack(object, "{s:i, s:s, s:b, s:s, s:s, s:o, s:{s:I}, s:o, s:o}", "version",
                     &version, "boot", &boot, "user_namespace", &user_namespace, "spec", &spec,
@@ -221,8 +221,8 @@ static int read_file(struct lab *lab, struct fault *fault)
         lab->life = LAB_NONE;
         return 0;
     }
-    json_t *object = json_load_file(path, 0, NULL);
-    bool good = object != NULL && read_object(lab, object);
+    json_t *object = json_load_file(path, 0, nullptr);
+    bool good = object != nullptr && read_object(lab, object);
     json_decref(object);
     if (!good) {
         fault_set(
@@ -238,7 +238,7 @@ int lab_open(struct lab *lab, const char *dir, struct fault *fault)
 {
     memset(lab, 0, sizeof *lab);
     lab->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (lab->dir_fd < 0 || realpath(dir, lab->dir) == NULL || flock(lab->dir_fd, LOCK_EX) != 0) {
+    if (lab->dir_fd < 0 || realpath(dir, lab->dir) == nullptr || flock(lab->dir_fd, LOCK_EX) != 0) {
         int error = errno;
         fault_set(fault, FAULT_ENVIRONMENT,
                   "no lab in %.200s (%s): create one with `thole lab up --dir %s`", dir,

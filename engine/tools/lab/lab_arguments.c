@@ -32,10 +32,10 @@ int lab_command_run(void *arguments)
 const char *lab_arguments_dir(const struct lab_arguments *arguments)
 {
     const char *variable = getenv("THOLE_LAB");
-    if (arguments->dir != NULL) {
+    if (arguments->dir != nullptr) {
         return arguments->dir;
     }
-    return variable != NULL && variable[0] != '\0' ? variable : "thole-lab";
+    return variable != nullptr && variable[0] != '\0' ? variable : "thole-lab";
 }
 
 int lab_arguments_hosts(const struct lab *lab,
@@ -44,10 +44,11 @@ int lab_arguments_hosts(const struct lab *lab,
                         struct fault *fault)
 {
     char words[WORD_BYTES];
-    char *rest = NULL;
+    char *rest = nullptr;
     *hosts = 0;
     (void)snprintf(words, sizeof words, "%s", word);
-    for (char *one = strtok_r(words, ",", &rest); one != NULL; one = strtok_r(NULL, ",", &rest)) {
+    for (char *one = strtok_r(words, ",", &rest); one != nullptr;
+         one = strtok_r(nullptr, ",", &rest)) {
         uint32_t host = 0;
         if (lab_find_host(lab, one, &host, fault) != 0) {
             return -EINVAL;

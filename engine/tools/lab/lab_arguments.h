@@ -9,7 +9,7 @@
 
 /* The first member of every command's arguments. */
 struct lab_arguments {
-    const char *dir; /* NULL: not given. */
+    const char *dir; /* nullptr: not given. */
     /* For lab_command_run(): change the running lab. Returns 0, or not 0 with the fault set. */
     int (*change)(struct lab *lab, const void *arguments, struct fault *fault);
 };

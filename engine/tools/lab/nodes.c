@@ -38,7 +38,7 @@ int nodes_write_config(const struct lab *lab,
     char path[PATH_MAX];
     lab_path(lab, LAB_CONFIG, 0, path);
     FILE *file = fopen(path, "wxe");
-    if (file == NULL) {
+    if (file == nullptr) {
         int error = errno;
         fault_set(fault, FAULT_ENVIRONMENT, "cannot create %.300s: %s", path, strerror(error));
         return -error;
@@ -108,7 +108,7 @@ void nodes_last_line(const struct lab *lab, uint32_t number, char line[NODES_LIN
     file_read_end(text, sizeof text, path);
     const char *last = strrchr(text, '\n');
     (void)snprintf(line, NODES_LINE_BYTES, "%.*s", (int)NODES_LINE_BYTES - 1,
-                   last != NULL ? last + 1 : text);
+                   last != nullptr ? last + 1 : text);
 }
 
 /* ---- Starting a node. ---- */
@@ -143,7 +143,8 @@ static void exec_node(const struct lab *lab, uint32_t number, int output)
     (void)snprintf(slow, sizeof slow, "0,file=n%u.slow", number);
     (void)snprintf(lifeline, sizeof lifeline, "--lifeline=" LAB_KERNEL_ADDRESS, number);
     (void)execl(program, "thole", "start", "-c", LAB_CONFIG, "--node", node, "--idle", lab->idle,
-                "--slow-disk", slow, strcmp(lab->spec, "udp") != 0 ? lifeline : NULL, (char *)NULL);
+                "--slow-disk", slow, strcmp(lab->spec, "udp") != 0 ? lifeline : nullptr,
+                (char *)nullptr);
     dprintf(2, "cannot run %s: %s\n", program, strerror(errno));
     _exit(FAULT_ENVIRONMENT);
 }
@@ -187,7 +188,7 @@ static struct process_id launch(const struct lab *lab, uint32_t number, int outp
     (void)close(ends[1]);
     if (parent > 0) {
         (void)!read(ends[0], &node, sizeof node);
-        (void)waitpid(parent, NULL, 0);
+        (void)waitpid(parent, nullptr, 0);
     }
     (void)close(ends[0]);
     return node > 0 ? process_find(node) : (struct process_id){0};
@@ -199,7 +200,7 @@ static bool contains(int fd, off_t from, const char *wanted)
     char text[4 * TAIL_BYTES];
     ssize_t bytes = pread(fd, text, sizeof text - 1, from);
     text[bytes < 0 ? 0 : bytes] = '\0';
-    return strstr(text, wanted) != NULL;
+    return strstr(text, wanted) != nullptr;
 }
 
 static void start_fault(const struct lab *lab, uint32_t number, bool ended, struct fault *fault)
@@ -257,7 +258,7 @@ static int wait_until_healthy(const struct config *file, uint32_t group, struct 
         (void)snprintf(label, sizeof label, "group %u: ", group);
     }
     config_group(file, group, &config);
-    if (cluster_open(&cluster, &config, NULL, fault) != 0) {
+    if (cluster_open(&cluster, &config, nullptr, fault) != 0) {
         return fault_errno(fault);
     }
     cluster_wait_healthy(&cluster, &(struct health_wait){.timeout_ns = START_TIMEOUT_NS});
@@ -305,7 +306,7 @@ int nodes_wait_healthy(const struct lab *lab, struct fault *fault)
     ssize_t bytes = pid > 0 ? read(ends[0], fault, sizeof *fault) : -1;
     (void)close(ends[0]);
     if (pid > 0) {
-        (void)waitpid(pid, NULL, 0);
+        (void)waitpid(pid, nullptr, 0);
     }
     if (bytes != (ssize_t)sizeof *fault) {
         fault_set(fault, FAULT_INTERNAL, "cannot watch the nodes of the lab");

@@ -26,14 +26,14 @@ static struct lab_text empty_input(void)
 static int
 ip(const struct lab *lab, uint32_t host, const struct lab_text *text, struct fault *fault)
 {
-    static const char *const command[] = {"ip", "-batch", "-", NULL};
+    static const char *const command[] = {"ip", "-batch", "-", nullptr};
     const struct lab_tool tool = {.words = command, .input = text->bytes};
     return lab_run(lab, host, &tool, fault);
 }
 
 static int nft(const struct lab *lab, const struct lab_text *text, struct fault *fault)
 {
-    static const char *const command[] = {"nft", "-f", "-", NULL};
+    static const char *const command[] = {"nft", "-f", "-", nullptr};
     const struct lab_tool tool = {.words = command, .input = text->bytes};
     return lab_run(lab, LAB_SWITCH, &tool, fault);
 }
@@ -105,14 +105,14 @@ static bool forwards(const char *links, const char *name)
     char port[LAB_NAME_BYTES + 8];
     (void)snprintf(port, sizeof port, ": %s@", name);
     const char *line = strstr(links, port);
-    const char *state = line != NULL ? strstr(line, "state forwarding") : NULL;
-    return state != NULL && state < line + strcspn(line, "\n");
+    const char *state = line != nullptr ? strstr(line, "state forwarding") : nullptr;
+    return state != nullptr && state < line + strcspn(line, "\n");
 }
 
 /* The kernel may take a second to notice the carrier of a port. */
 static int wait_forwarding(const struct lab *lab, struct fault *fault)
 {
-    static const char *const command[] = {"bridge", "link", "show", NULL};
+    static const char *const command[] = {"bridge", "link", "show", nullptr};
     uint64_t begin_ns = clock_now_ns();
     for (;;) {
         struct lab_text found = {.bytes = text_out, .max = sizeof text_out};
@@ -278,18 +278,18 @@ int switch_flap(const struct lab *lab, uint32_t host, uint64_t down_ns, struct f
 
 /* ---- Reading the faults. ---- */
 
-/* Returns a table as nft prints it, or NULL with the fault set. */
+/* Returns a table as nft prints it, or nullptr with the fault set. */
 static json_t *
 list_table(const struct lab *lab, const char *family, const char *name, struct fault *fault)
 {
-    const char *const command[] = {"nft", "-j", "list", "table", family, name, NULL};
+    const char *const command[] = {"nft", "-j", "list", "table", family, name, nullptr};
     struct lab_text found = {.bytes = text_out, .max = sizeof text_out};
     const struct lab_tool tool = {.words = command, .output = &found};
     if (lab_run(lab, LAB_SWITCH, &tool, fault) != 0) {
-        return NULL;
+        return nullptr;
     }
-    json_t *object = json_loads(text_out, 0, NULL);
-    if (object == NULL) {
+    json_t *object = json_loads(text_out, 0, nullptr);
+    if (object == nullptr) {
         fault_set(fault, FAULT_ENVIRONMENT, "`nft -j list table %s %s` prints no JSON", family,
                   name);
     }
@@ -301,13 +301,13 @@ static json_t *read_pairs(const json_t *set, bool both)
 {
     json_t *pairs = json_array();
     size_t i = 0;
-    json_t *element = NULL;
+    json_t *element = nullptr;
     json_array_foreach(json_object_get(set, "elem"), i, element)
     {
         json_t *pair = json_object_get(element, "concat");
         const char *one = json_string_value(json_array_get(pair, 0));
         const char *other = json_string_value(json_array_get(pair, 1));
-        if (one != NULL && other != NULL && (!both || strcmp(one, other) < 0)) {
+        if (one != nullptr && other != nullptr && (!both || strcmp(one, other) < 0)) {
             json_array_append(pairs, pair);
         }
     }
@@ -318,17 +318,17 @@ static void read_rule(json_t *faults, const json_t *rule)
 {
     const char *comment = json_string_value(json_object_get(rule, "comment"));
     const char *table = json_string_value(json_object_get(rule, "table"));
-    if (comment != NULL && table != NULL) {
+    if (comment != nullptr && table != nullptr) {
         bool is_loss = strcmp(table, "faults") == 0;
         json_object_set_new(faults, is_loss ? "lose_percent" : "repeat_percent",
-                            json_real(strtod(comment, NULL) / 10000.0));
+                            json_real(strtod(comment, nullptr) / 10000.0));
     }
 }
 
 static void read_set(json_t *faults, const json_t *set)
 {
     const char *name = json_string_value(json_object_get(set, "name"));
-    if (name != NULL) {
+    if (name != nullptr) {
         json_object_set_new(faults, name, read_pairs(set, strcmp(name, "cuts") == 0));
     }
 }
@@ -337,19 +337,19 @@ static void read_set(json_t *faults, const json_t *set)
 static void read_table(json_t *faults, const json_t *table)
 {
     size_t i = 0;
-    json_t *item = NULL;
+    json_t *item = nullptr;
     json_array_foreach(json_object_get(table, "nftables"), i, item)
     {
         const json_t *counter = json_object_get(item, "counter");
         const json_t *set = json_object_get(item, "set");
         const json_t *rule = json_object_get(item, "rule");
-        if (counter != NULL) {
+        if (counter != nullptr) {
             json_object_set(json_object_get(faults, "counted"),
                             json_string_value(json_object_get(counter, "name")),
                             json_object_get(counter, "packets"));
-        } else if (set != NULL) {
+        } else if (set != nullptr) {
             read_set(faults, set);
-        } else if (rule != NULL) {
+        } else if (rule != nullptr) {
             read_rule(faults, rule);
         }
     }
@@ -362,9 +362,9 @@ json_t *switch_faults(const struct lab *lab, struct fault *fault)
     static const char *const tables[][2] = {{"bridge", "faults"}, {"netdev", "copies"}};
     for (uint32_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
         json_t *table = list_table(lab, tables[i][0], tables[i][1], fault);
-        if (table == NULL) {
+        if (table == nullptr) {
             json_decref(faults);
-            return NULL;
+            return nullptr;
         }
         read_table(faults, table);
         json_decref(table);

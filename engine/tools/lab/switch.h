@@ -44,7 +44,7 @@ switch_flap(const struct lab *lab, uint32_t host, uint64_t down_ns, struct fault
 
 /* Returns {cuts: [[one, other]], one_way_cuts: [[source, target]], lose_percent, repeat_percent,
  * counted: {cut, one_way_cut, lost, repeated}}, which the caller owns; `counted` holds packets
- * since the lab was created. Returns NULL with the fault set. */
+ * since the lab was created. Returns nullptr with the fault set. */
 json_t *switch_faults(const struct lab *lab, struct fault *fault);
 
 #endif

@@ -44,7 +44,7 @@ static struct http_text get_metrics(void *context, struct fault *fault)
     }
     free(metrics->text.data);
     FILE *out = open_memstream(&metrics->text.data, &metrics->text.bytes);
-    ASSERT(out != NULL);
+    ASSERT(out != nullptr);
     bool is_unanswered =
         collector_print(&metrics->collector, out, fault) != 0 && fault->code == FAULT_UNAVAILABLE;
     (void)fclose(out);

@@ -29,8 +29,8 @@ struct collected_group {
     struct group_figures figures;
 };
 
-static view_step *const plan_scrape[] = {examine_members, EXAMINE_DETAILS, examine_marks, NULL};
-static view_step *const plan_tests[] = {EXAMINE_TESTS, EXAMINE_TRENDS, NULL};
+static view_step *const plan_scrape[] = {examine_members, EXAMINE_DETAILS, examine_marks, nullptr};
+static view_step *const plan_tests[] = {EXAMINE_TESTS, EXAMINE_TRENDS, nullptr};
 
 /* ---- The groups. ---- */
 
@@ -38,7 +38,7 @@ static int open_missing_groups(struct collector *collector, struct fault *fault)
 {
     for (uint32_t i = collector->groups.count; i < groups_covered(); i++) {
         collector->extras[i] = calloc(1, sizeof *collector->extras[i]);
-        if (collector->extras[i] == NULL) {
+        if (collector->extras[i] == nullptr) {
             return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the figures of a group");
         }
         if (cluster_set_add(&collector->groups, groups_current() + i, collector->path, fault) !=
@@ -63,7 +63,7 @@ void collector_close(struct collector *collector)
     cluster_set_close(&collector->groups);
     for (uint32_t i = 0; i < GROUPS_MAX; i++) {
         free(collector->extras[i]);
-        collector->extras[i] = NULL;
+        collector->extras[i] = nullptr;
     }
 }
 
@@ -240,7 +240,7 @@ find_fault(const struct cluster_view *view, uint8_t only, raft_set shown, struct
         view_select(view, answer_is_reachable) | view_select(view, answer_has_stopped_group);
     *fault = view->denied;
     if (fault->code == 0 && (shown & reachable) == 0 &&
-        (only == 0 || reachable == 0 || config_node_of(&view->config, only, fault) != NULL)) {
+        (only == 0 || reachable == 0 || config_node_of(&view->config, only, fault) != nullptr)) {
         const struct unavailable unavailable = {.waited_ns = ASK_TIMEOUT_NS,
                                                 .node = shown != 0 ? only : 0,
                                                 .has_key = view->has_key,

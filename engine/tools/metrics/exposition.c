@@ -44,7 +44,7 @@ struct series series_with_number(const struct series *series, const char *label,
 static void add_lines(json_t *exposition, const char *head, const char *lines, size_t bytes)
 {
     json_t *all = json_object_get(exposition, head);
-    if (all == NULL) {
+    if (all == nullptr) {
         all = json_array();
         (void)json_object_set_new_nocheck(exposition, head, all);
     }
@@ -62,7 +62,7 @@ static void add_line(const struct series *series, struct metric metric, const ch
     ASSERT(bytes < (int)sizeof head);
     char line[METRIC_NAME_BYTES + SERIES_LABELS_BYTES + NUMBER_BYTES];
     bytes = snprintf(line, sizeof line, "thole_%s%s{%s} %s\n", metric.name,
-                     metric.suffix == NULL ? "" : metric.suffix, series->labels, value);
+                     metric.suffix == nullptr ? "" : metric.suffix, series->labels, value);
     ASSERT(bytes < (int)sizeof line);
     add_lines(series->exposition, head, line, (size_t)bytes);
 }
@@ -91,7 +91,7 @@ void series_add_ratio(const struct series *series, struct metric metric, double 
 
 void exposition_print(json_t *exposition, FILE *out)
 {
-    for (void *at = json_object_iter(exposition); at != NULL;
+    for (void *at = json_object_iter(exposition); at != nullptr;
          at = json_object_iter_next(exposition, at)) {
         const json_t *lines = json_object_iter_value(at);
         (void)fputs(json_object_iter_key(at), out);

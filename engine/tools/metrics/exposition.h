@@ -23,7 +23,7 @@ struct metric {
     const char *name; /* Without "thole_". */
     const char *help; /* One line without a backslash. */
     enum metric_type type;
-    const char *suffix; /* Of a histogram's sample, such as "_sum"; else NULL. */
+    const char *suffix; /* Of a histogram's sample, such as "_sum"; else nullptr. */
 };
 
 /* Where samples go, and the labels that they get. */

@@ -50,11 +50,11 @@ static void add_cluster(const struct series *group,
     if (health->level != 0) {
         gauge(group, "cluster_feature_level", "The feature level in force.", health->level);
     }
-    if (leader != NULL) {
+    if (leader != nullptr) {
         gauge(group, "cluster_log_full", "Whether the leader refuses appends for lack of room.",
               leader->status.full);
     }
-    if (leader != NULL && leader->status.accepts_proposals) {
+    if (leader != nullptr && leader->status.accepts_proposals) {
         gauge(group, "cluster_log_end_offset", "The end of the committed records, by the leader.",
               leader->status.end_offset);
     }
@@ -135,7 +135,7 @@ static void add_status(const struct series *node,
     gauge(node, "node_commit_index", "The last entry that the node knows to be committed.",
           status->commit_index);
     gauge(node, "node_durable_index", "The last entry on the node's disk.", status->durable_index);
-    if (leader != NULL && answer->stray == ANSWER_NO_STRAY) {
+    if (leader != nullptr && answer->stray == ANSWER_NO_STRAY) {
         gauge(node, "node_lag_entries", "Committed entries that the node's disk lacks.",
               lag(leader->status.commit_index, status->durable_index));
         gauge(node, "node_lag_records", "Committed records that the node does not serve yet.",

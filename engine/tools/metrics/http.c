@@ -41,7 +41,7 @@ struct server {
 static bool load_library(struct server *server)
 {
     void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
-    if (library != NULL) {
+    if (library != nullptr) {
         server->start = FIND(library, MHD_start_daemon);
         server->run = FIND(library, MHD_run_wait);
         server->stop = FIND(library, MHD_stop_daemon);
@@ -50,7 +50,7 @@ static bool load_library(struct server *server)
         server->queue_response = FIND(library, MHD_queue_response);
         server->destroy_response = FIND(library, MHD_destroy_response);
     }
-    if (server->run == NULL) { /* It is the newest of these functions. */
+    if (server->run == nullptr) { /* It is the newest of these functions. */
         fault_set(server->fault, FAULT_ENVIRONMENT,
                   "--listen needs " LIBRARY " of version 0.9.73 or later. Install it with");
         fault_remedy(server->fault, "apt install libmicrohttpd12");
@@ -70,10 +70,10 @@ int http_read_address(const struct option_row *row,
     struct http_address *address = member;
     const char *host = text + strspn(text, " \t");
     const char *colon = strrchr(host, ':');
-    size_t bytes = colon == NULL ? 0 : (size_t)(colon - host);
+    size_t bytes = colon == nullptr ? 0 : (size_t)(colon - host);
     bool has_brackets = bytes >= 2 && host[0] == '[' && host[bytes - 1] == ']';
     uint64_t port = 0;
-    if (colon == NULL || !units_parse_number(colon + 1, 0, UINT16_MAX, &port) ||
+    if (colon == nullptr || !units_parse_number(colon + 1, 0, UINT16_MAX, &port) ||
         bytes >= sizeof address->host || (!has_brackets && strcspn(host, ":/") != bytes)) {
         return option_refuse(fault, "is not an address: write 127.0.0.1:9701, [::1]:9701, "
                                     "HOST:9701, or :9701 for all addresses");
@@ -124,11 +124,12 @@ static int claim_and_listen(const struct addrinfo *at, uint16_t port)
 static int listen_in(const struct http_address *address, int family)
 {
     char port[PORT_BYTES];
-    struct addrinfo *found = NULL;
+    struct addrinfo *found = nullptr;
     const struct addrinfo hints = {
         .ai_flags = AI_PASSIVE | AI_NUMERICSERV, .ai_family = family, .ai_socktype = SOCK_STREAM};
     (void)snprintf(port, sizeof port, "%u", address->port);
-    if (getaddrinfo(address->host[0] == '\0' ? NULL : address->host, port, &hints, &found) != 0) {
+    if (getaddrinfo(address->host[0] == '\0' ? nullptr : address->host, port, &hints, &found) !=
+        0) {
         return -EAFNOSUPPORT;
     }
     int fd = claim_and_listen(found, address->port);
@@ -178,7 +179,7 @@ static enum MHD_Result respond(const struct server *server,
 {
     struct MHD_Response *response =
         server->create_response(text.bytes, text.data, MHD_RESPMEM_MUST_COPY);
-    if (response == NULL) {
+    if (response == nullptr) {
         return MHD_NO;
     }
     (void)server->add_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, server->page->content_type);
@@ -211,7 +212,7 @@ static enum MHD_Result handle(void *context,
         return respond(server, connection, reads ? MHD_HTTP_NOT_FOUND : MHD_HTTP_METHOD_NOT_ALLOWED,
                        (struct http_text){hint, strlen(hint)});
     }
-    if (*request == NULL || *body_bytes != 0) {
+    if (*request == nullptr || *body_bytes != 0) {
         *request = context;
         *body_bytes = 0;
         return MHD_YES;
@@ -230,10 +231,10 @@ int http_serve(const struct http_address *address,
         return fault_errno(fault);
     }
     struct MHD_Daemon *daemon =
-        server.start(MHD_USE_EPOLL, 0, NULL, NULL, handle, &server, MHD_OPTION_LISTEN_SOCKET, fd,
-                     MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-                     IDLE_S, MHD_OPTION_END);
-    if (daemon == NULL) {
+        server.start(MHD_USE_EPOLL, 0, nullptr, nullptr, handle, &server, MHD_OPTION_LISTEN_SOCKET,
+                     fd, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
+                     MHD_OPTION_CONNECTION_TIMEOUT, IDLE_S, MHD_OPTION_END);
+    if (daemon == nullptr) {
         return fault_set(fault, FAULT_ENVIRONMENT, "libmicrohttpd cannot start: %s",
                          strerror(errno));
     }

@@ -60,13 +60,13 @@ static void add_item(const struct series *node, const struct report_list_item *i
                                                 "A counter that only the node's version knows."};
     enum report_item known = report_item_named(item->name);
     const struct report_row *row = known < REPORT_ITEMS ? &report_rows[known] : &newer;
-    if (row->metric != NULL && row->metric[0] != '\0') {
+    if (row->metric != nullptr && row->metric[0] != '\0') {
         bool counts = row->type == REPORT_TYPE_COUNTER || row->type == REPORT_TYPE_DROP;
         enum metric_type type = counts ? METRIC_COUNTER : METRIC_GAUGE;
         add_value(node, (struct metric){row->metric, row->help, type}, item);
-    } else if (row->metric == NULL && item->kind == WIRE_ITEM_COUNTER) {
+    } else if (row->metric == nullptr && item->kind == WIRE_ITEM_COUNTER) {
         add_counter(node, item, row->help);
-    } else if (row->metric == NULL && item->kind == WIRE_ITEM_DROP) {
+    } else if (row->metric == nullptr && item->kind == WIRE_ITEM_DROP) {
         add_drop(node, item);
     }
 }
@@ -90,7 +90,7 @@ static void add_followers(const struct series *node, const struct report_list *l
         const struct report_list_item *item = &list->items[i];
         uint8_t id = 0;
         const struct report_row *row = report_follower_row(item->name, &id);
-        if (row != NULL && report_list_find(list, item->name) == item) {
+        if (row != nullptr && report_list_find(list, item->name) == item) {
             struct series peer = series_with_number(node, "peer", id);
             add_value(&peer, (struct metric){row->metric, row->help}, item);
         }

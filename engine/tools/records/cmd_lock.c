@@ -38,7 +38,7 @@ struct lock_command {
 static const struct option_row lock_options[] = {
     OPTION_CONFIG(struct lock_command, settings.config_path),
     OPTION_GROUP,
-    {"append", NULL,
+    {"append", nullptr,
      "Append each line that COMMAND prints as a record, under the lock, and print its offset",
      OPTION_SWITCH(struct lock_command, appends)},
     {"lease", "DURATION", "Lose the lock after this time without a renewal (10s)",
@@ -48,7 +48,7 @@ static const struct option_row lock_options[] = {
      OPTION_DURATION(struct lock_command, wait_ns, 0, UINT64_MAX)},
     {"timeout", "DURATION", "Give up when the cluster does not answer within this time (30s)",
      OPTION_DURATION(struct lock_command, settings.timeout_ns, 1, UINT64_MAX)},
-    {NULL, "NAME", NULL, OPTION_NAME(struct lock_command, name, THOLE_LOCK_NAME_MAX),
+    {nullptr, "NAME", nullptr, OPTION_NAME(struct lock_command, name, THOLE_LOCK_NAME_MAX),
      .required = true},
     OPTION_REST(struct lock_command, words),
     {0},

@@ -46,7 +46,7 @@ read_fingerprint(const struct option_row *row, const char *text, void *member, s
                              "--fingerprints has printed",
                              FINGERPRINT_DIGITS);
     }
-    *(uint64_t *)member = strtoull(digits, NULL, 16);
+    *(uint64_t *)member = strtoull(digits, nullptr, 16);
     return 0;
 }
 
@@ -77,22 +77,22 @@ static const struct option_row common_options[] = {
      OPTION_READ(struct read_command, reader.range.since_ns, record_read_time)},
     {"until", "TIME", "Only records before this time",
      OPTION_READ(struct read_command, reader.range.until_ns, record_read_time)},
-    {"accept-trimmed", NULL, "Print what remains if a trim has removed a part of the period",
+    {"accept-trimmed", nullptr, "Print what remains if a trim has removed a part of the period",
      OPTION_SWITCH(struct read_command, reader.range.accept_trimmed)},
-    {"stale", NULL,
+    {"stale", nullptr,
      "Print what one node has, also without a leader; it may lack the newest records",
      OPTION_SWITCH(struct read_command, reader.range.stale)},
-    {"linearizable", NULL, "The default: the leader confirms where the log ends",
+    {"linearizable", nullptr, "The default: the leader confirms where the log ends",
      OPTION_SWITCH(struct read_command, reader.range.linearizable)},
     {"archive", "FOLDER",
      "Take trimmed records from this archive or backup; the log then starts where that does. May "
      "be repeated, oldest first",
      OPTION_TEXTS(struct read_command, archives, 1, UINT64_MAX)},
-    {"json", NULL, "Print one JSON object a line", OPTION_SWITCH(struct read_command, json),
+    {"json", nullptr, "Print one JSON object a line", OPTION_SWITCH(struct read_command, json),
      .letter = 'j'},
-    {"fingerprints", NULL, "Like --json, with the fingerprint of each record for --previous",
+    {"fingerprints", nullptr, "Like --json, with the fingerprint of each record for --previous",
      OPTION_SWITCH(struct read_command, prints_fingerprints)},
-    {"with-sequence", NULL, "Like --json, with the number of each record in its session",
+    {"with-sequence", nullptr, "Like --json, with the number of each record in its session",
      OPTION_SWITCH(struct read_command, prints_sequences)},
     {0},
 };
@@ -204,7 +204,7 @@ static const struct option_row tail_options[] = {
     {"count", "N", "Print the last N records (10)",
      OPTION_WITHIN(struct read_command, count, read_tail_count, 0, CLIENT_OFFSET_MAX),
      OPTION_GIVEN(struct read_command, has_count), .letter = 'n'},
-    {"follow", NULL, "Continue with new records when they are committed",
+    {"follow", nullptr, "Continue with new records when they are committed",
      OPTION_SWITCH(struct read_command, reader.range.follow), .letter = 'f'},
     {0},
 };

@@ -60,7 +60,7 @@ static bool send_order(const struct job *job, pid_t group, uint64_t deadline_ns)
     if (setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
         send_order(job, getpid(), job->deadline_ns) &&
         (output_fd < 0 || dup2(output_fd, STDOUT_FILENO) >= 0) &&
-        sigprocmask(SIG_SETMASK, &job->old_mask, NULL) == 0) {
+        sigprocmask(SIG_SETMASK, &job->old_mask, nullptr) == 0) {
         errno = ETIMEDOUT;
         if (clock_now_ns() < job->deadline_ns) {
             execvp(argv[0], argv);
@@ -96,12 +96,12 @@ static void clean_up(struct job *job)
 {
     if (job->watchdog > 0) {
         (void)kill(job->watchdog, SIGKILL);
-        (void)waitpid(job->watchdog, NULL, 0);
+        (void)waitpid(job->watchdog, nullptr, 0);
     }
     (void)close(job->watchdog_fd);
     (void)close(job->signal_fd);
     job->signal_fd = -1;
-    (void)sigprocmask(SIG_SETMASK, &job->old_mask, NULL);
+    (void)sigprocmask(SIG_SETMASK, &job->old_mask, nullptr);
 }
 
 int job_start(
@@ -153,7 +153,7 @@ static void reap_orphans(const struct job *job)
     siginfo_t ended = {0};
     while (waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 && ended.si_pid != 0 &&
            ended.si_pid != job->pid && ended.si_pid != job->watchdog) {
-        (void)waitpid(ended.si_pid, NULL, 0);
+        (void)waitpid(ended.si_pid, nullptr, 0);
     }
 }
 

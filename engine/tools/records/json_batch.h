@@ -16,7 +16,7 @@ struct json_batch {
     struct record_json_parser parser;
 };
 
-/* Add the record of a line. Returns NULL, or what is wrong with the line. */
+/* Add the record of a line. Returns nullptr, or what is wrong with the line. */
 MUST_USE const char *json_batch_add(struct json_batch *batch, struct client_record line);
 
 /* Behind records that are in no batch: add another such one. Returns false for any other line, or

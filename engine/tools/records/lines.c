@@ -27,23 +27,23 @@ uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t
         uint32_t rest_bytes = lines->end - lines->begin;
         const uint8_t *newline =
             memchr(line + lines->searched_bytes, '\n', rest_bytes - lines->searched_bytes);
-        if (newline == NULL && !lines->ended && rest_bytes <= line_bytes_max(lines)) {
+        if (newline == nullptr && !lines->ended && rest_bytes <= line_bytes_max(lines)) {
             lines->searched_bytes = rest_bytes;
             break;
         }
         lines->searched_bytes = 0;
-        uint32_t line_bytes = newline == NULL ? rest_bytes : (uint32_t)(newline - line);
+        uint32_t line_bytes = newline == nullptr ? rest_bytes : (uint32_t)(newline - line);
         if (line_bytes > line_bytes_max(lines)) {
             lines->too_long = true;
             break;
         }
-        if (newline == NULL && lines->are_whole) {
+        if (newline == nullptr && lines->are_whole) {
             lines->omitted_bytes = line_bytes;
             lines->begin = lines->end;
             break;
         }
         records[count++] = (struct client_record){.payload = line, .bytes = line_bytes};
-        lines->begin += line_bytes + (newline == NULL ? 0 : 1);
+        lines->begin += line_bytes + (newline == nullptr ? 0 : 1);
     }
     ASSERT(lines->begin <= lines->end);
     return count;

@@ -25,7 +25,7 @@ int record_read_time(const struct option_row *row,
 {
     (void)row;
     const char *wrong = date_parse(text, clock_wall_ns(), member);
-    return wrong != NULL ? option_refuse(fault, "%s", wrong) : 0;
+    return wrong != nullptr ? option_refuse(fault, "%s", wrong) : 0;
 }
 
 int record_check_period(uint64_t since_ns, uint64_t until_ns, struct fault *fault)

@@ -84,7 +84,7 @@ static bool has_all_accepted(struct record_reader *reader)
 /* Deliver the records that have arrived. Returns like thole_reader_next(), but never 1. */
 static int deliver(struct record_reader *reader)
 {
-    const struct thole_item *item = NULL;
+    const struct thole_item *item = nullptr;
     int result = 0;
     while ((result = thole_reader_next(reader->reader, &item, THOLE_NO_POLL)) == 1) {
         if (!reader->on_record(reader->context, item)) {
@@ -164,7 +164,7 @@ static void await_node(struct thole *client, uint8_t node)
     while (!client_has_node(thole_core(client), node) && now_ns < end_ns) {
         now_ns = clock_now_ns();
         if (thole_step(client, now_ns) == 0) {
-            (void)thole_wait(client, NULL, 0, now_ns + MEMBERS_SEARCH_NS);
+            (void)thole_wait(client, nullptr, 0, now_ns + MEMBERS_SEARCH_NS);
         }
     }
 }
@@ -192,7 +192,7 @@ static int await_bounds(struct record_reader *reader, struct fault *fault)
 {
     const uint64_t previous = reader->previous;
     reader->previous = THOLE_NO_FINGERPRINT;
-    thole_reader_name_stale(reader->reader, reader->lacks_stale_flag ? NULL : "--stale");
+    thole_reader_name_stale(reader->reader, reader->lacks_stale_flag ? nullptr : "--stale");
     int result = thole_reader_expect(reader->reader, previous);
     ASSERT(result == 0);
     result = record_reader_bounds(reader->client, reader->reader, &reader->bounds, fault);
@@ -207,7 +207,7 @@ static int await_bounds(struct record_reader *reader, struct fault *fault)
 int record_reader_begin(struct record_reader *reader, struct fault *fault)
 {
     thole_reader_close(reader->reader);
-    reader->reader = NULL;
+    reader->reader = nullptr;
     reader->range.size = sizeof reader->range;
     reader->range.large = true;
     int result = thole_reader_open(reader->client, &reader->range, &reader->reader);

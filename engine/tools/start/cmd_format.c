@@ -31,9 +31,9 @@ static const struct option_row format_options[] = {
     OPTION_GROUP,
     {"node", "N", "Create the log of this node", OPTION_NODE(struct format, node),
      .required = true},
-    {"force", NULL, "Replace an existing log, if the new one fits; other files stay",
+    {"force", nullptr, "Replace an existing log, if the new one fits; other files stay",
      OPTION_SWITCH(struct format, force)},
-    {"quick", NULL, "Allocate the file without writing it; commits are slower at first",
+    {"quick", nullptr, "Allocate the file without writing it; commits are slower at first",
      OPTION_SWITCH(struct format, quick)},
     {0},
 };
@@ -113,8 +113,8 @@ static int check_group(void *arguments)
     const struct format *format = arguments;
     struct fault fault = {0};
     const struct config_node *node = group_logs_node(format->path, format->node, &config, &fault);
-    if (node == NULL || (!is_kept(format, &config) && !may_replace(format, &config) &&
-                         create_log_check(node->data, &fault) != 0)) {
+    if (node == nullptr || (!is_kept(format, &config) && !may_replace(format, &config) &&
+                            create_log_check(node->data, &fault) != 0)) {
         return command_fail(&fault);
     }
     return 0;
@@ -126,7 +126,7 @@ static int format_group(void *arguments)
     const struct format *format = arguments;
     struct fault fault = {0};
     const struct config_node *node = group_logs_node(format->path, format->node, &config, &fault);
-    if (node == NULL) {
+    if (node == nullptr) {
         return command_fail(&fault);
     }
     if (is_kept(format, &config)) {

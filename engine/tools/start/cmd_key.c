@@ -26,9 +26,9 @@ struct key_command {
 };
 
 static const struct option_row key_arguments[] = {
-    {NULL, "NAME", "the name of the key, such as that of its application",
+    {nullptr, "NAME", "the name of the key, such as that of its application",
      OPTION_TEXT(struct key_command, name), .required = true},
-    {NULL, "ROLE", "what the key allows: " KEY_ROLE_FORM,
+    {nullptr, "ROLE", "what the key allows: " KEY_ROLE_FORM,
      OPTION_CHOICE(struct key_command, role, key_role_names + NIC_ROLE_READER), .required = true},
     {0},
 };

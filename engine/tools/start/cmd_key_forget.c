@@ -66,11 +66,11 @@ static int forget_in_group(void *arguments)
     const struct config_node *node = config_node_of(&config, command->node, &fault);
     char path[PATH_MAX];
     struct tool_disk tool;
-    if (node != NULL && !data_log_path(node->data, path, sizeof path)) {
+    if (node != nullptr && !data_log_path(node->data, path, sizeof path)) {
         fault_set(&fault, FAULT_ENVIRONMENT, "the path of the folder %.64s... is too long",
                   node->data);
     }
-    if (node == NULL || fault.code != 0 ||
+    if (node == nullptr || fault.code != 0 ||
         tool_disk_open(&tool, path, DISK_ACCESS_WRITE, PAGE_BYTES, &fault) != 0) {
         return command_fail(&fault);
     }

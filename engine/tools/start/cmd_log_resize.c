@@ -45,7 +45,7 @@ static const struct option_row resize_options[] = {
     OPTION_GROUP,
     {"node", "N", "Enlarge the logs of this node", OPTION_NODE(struct resize, node),
      .required = true},
-    {"quick", NULL, "Leave the free part unwritten, like `thole format --quick`",
+    {"quick", nullptr, "Leave the free part unwritten, like `thole format --quick`",
      OPTION_SWITCH(struct resize, quick)},
     {0},
 };
@@ -107,7 +107,7 @@ static int open_log(const struct resize *resize, struct old_log *log, struct fau
 {
     static struct config config; /* Large. */
     const struct config_node *node = group_logs_node(resize->path, resize->node, &config, fault);
-    if (node == NULL) {
+    if (node == nullptr) {
         return fault_errno(fault);
     }
     bool fits = data_log_path(node->data, log->path, sizeof log->path);

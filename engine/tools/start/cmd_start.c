@@ -47,11 +47,11 @@ struct start {
     enum io_choice io;
     struct number_list groups;
     struct number_list cpus;
-    const char *net;          /* NULL: the configuration's `spec`. */
+    const char *net;          /* nullptr: the configuration's `spec`. */
     struct capture_file pcap; /* Its path is empty: no capture. */
     struct option_words eal;
     struct slow_disk slow;
-    const char *lifeline; /* NULL: as the configuration says. */
+    const char *lifeline; /* nullptr: as the configuration says. */
     uint64_t name_wait_ns;
     bool has_name_wait;
     struct config *file;
@@ -98,7 +98,7 @@ read_slow_disk(const struct option_row *row, const char *text, void *slow, struc
 }
 
 static const char *const io_names[] = {
-    [IO_URING] = "io_uring", [IO_POSIX] = "posix", [IO_AUTO] = "auto", NULL};
+    [IO_URING] = "io_uring", [IO_POSIX] = "posix", [IO_AUTO] = "auto", nullptr};
 
 static const struct option_row start_options[] = {
     OPTION_CONFIG(struct start, path),
@@ -106,11 +106,11 @@ static const struct option_row start_options[] = {
      "Run this node of the configuration. `auto` is the node whose address has this machine's host "
      "name, or else the one with the number at the end of that name, as in thole-2",
      OPTION_READ(struct start, node, own_node_read), .required = true},
-    {"format", NULL,
+    {"format", nullptr,
      "First create the logs that are missing, if their folders or devices are empty. They only "
      "join a cluster, and begin none without --new-log-if",
      OPTION_SWITCH(struct start, formats)},
-    {"join", NULL,
+    {"join", nullptr,
      "If the node is new or has lost its log, make it a voter, as `thole member join` does",
      OPTION_SWITCH(struct start, joins)},
     {"new-log-if", "FILE",
@@ -153,15 +153,15 @@ static const struct option_row start_options[] = {
      "For tests: delay the writes of the log, all or a share of them. The settings in the file can "
      "be changed while the node runs; `thole status` and results of benchmarks mention it",
      OPTION_READ(struct start, slow, read_slow_disk)},
-    {"discard-suspect", NULL,
+    {"discard-suspect", nullptr,
      "If the end of the log is suspect, truncate the log there, and give up entries that this node "
      "may have acknowledged",
      OPTION_SET(struct start, config.accept, WAL_DISCARD_SUSPECT)},
-    {"discard-damaged", NULL,
+    {"discard-damaged", nullptr,
      "In a cluster of one, truncate a damaged log where the damage begins, and give up durable "
      "entries after it (refuse to start)",
      OPTION_SET(struct start, config.accept, WAL_DISCARD_DAMAGED)},
-    {"verbose", NULL, "Also print how much memory each part uses",
+    {"verbose", nullptr, "Also print how much memory each part uses",
      OPTION_SWITCH(struct start, config.verbose), .letter = 'v'},
     OPTION_REST(struct start, eal),
     {0},
@@ -197,7 +197,8 @@ static int choose_node(struct start *start, struct fault *fault)
     config->file_path = start->path;
     config->self = config_node_of(&cluster, start->node, fault);
     /* In a larger cluster the other nodes restore what is damaged, so nothing must be given up. */
-    if (config->self != NULL && config->accept == WAL_DISCARD_DAMAGED && cluster.node_count > 1) {
+    if (config->self != nullptr && config->accept == WAL_DISCARD_DAMAGED &&
+        cluster.node_count > 1) {
         fault_set(fault, FAULT_USAGE,
                   "--discard-damaged is only for a cluster of one node. Start without it: the node "
                   "gets the damaged entries from the other nodes");
@@ -209,12 +210,12 @@ static int choose_lifeline(const struct start *start, struct fault *fault)
 {
     struct config *file = start->file;
     struct config_node *self = &file->nodes[start->config.self - file->nodes];
-    if (start->lifeline == NULL) {
+    if (start->lifeline == nullptr) {
         return 0;
     }
     if (config_key_set(file, self, CONFIG_KEY_NODE_LIFELINE, start->lifeline)) {
         file->has_lifeline = true;
-    } else if (!config_key_set(file, NULL, CONFIG_KEY_LIFELINE, start->lifeline)) {
+    } else if (!config_key_set(file, nullptr, CONFIG_KEY_LIFELINE, start->lifeline)) {
         return fault_set(fault, FAULT_USAGE,
                          "--lifeline: `%.64s` is not on, off, or an IP address with or without a "
                          "port, e.g. 192.168.0.5",
@@ -271,7 +272,7 @@ static int choose_port(struct start *start, struct fault *fault)
 {
     static struct nic_spec spec;
     struct node_config *config = &start->config;
-    const char *text = start->net != NULL ? start->net : config->self->spec;
+    const char *text = start->net != nullptr ? start->net : config->self->spec;
     if (!nic_spec_parse(text, &spec)) {
         fault_set(fault, FAULT_USAGE, "--net: `%.64s` is not " NIC_SPEC_FORM, text);
     } else if (spec.kind == NIC_RING) {
@@ -321,10 +322,10 @@ choose_group(const struct start *start, uint32_t i, struct node_config *config, 
     config->shares_cpu =
         config->cpu >= 0 && i % start->cpus.count + start->cpus.count < start->groups.count;
     config->out = file->group_count > 1 ? messages_open_group(config->group) : stderr;
-    if (config->out == NULL) {
+    if (config->out == nullptr) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for its messages");
     }
-    bool has_log = config->self != NULL && file->durability == CONFIG_DSYNC;
+    bool has_log = config->self != nullptr && file->durability == CONFIG_DSYNC;
     if (has_log && start->groups.count > 1) {
         config->find_log = start_find_log; /* The other groups must not wait for this disk. */
     } else if (has_log && start_find_log(config, fault) == 0) {
@@ -404,7 +405,7 @@ choose_captures(const struct start *start, struct node_config *configs, struct f
 
 static int choose_disk_delay(struct start *start, struct node_config *configs, struct fault *fault)
 {
-    struct disk_slow_settings *settings = NULL;
+    struct disk_slow_settings *settings = nullptr;
     if (start->slow.is_given && slow_disk_settings(&start->slow, &settings, fault) == 0) {
         fprintf(stderr, "SLOW DISK on request: ");
         slow_disk_print(settings, stderr);
@@ -412,7 +413,7 @@ static int choose_disk_delay(struct start *start, struct node_config *configs, s
     }
     for (uint32_t i = 0; i < start->groups.count; i++) {
         bool is_slow = !start->slow.has_group || start->slow.group == configs[i].group;
-        configs[i].slow = is_slow ? settings : NULL;
+        configs[i].slow = is_slow ? settings : nullptr;
     }
     return fault_errno(fault);
 }

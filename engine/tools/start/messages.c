@@ -116,7 +116,7 @@ static void *thread_main(void *unused)
         write_dropped();
         (void)sem_wait(&messages.queued);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- Begin and end. ---- */
@@ -152,8 +152,8 @@ static bool thread_start(void)
     sigfillset(&all);
     int result = pthread_sigmask(SIG_SETMASK, &all, &before);
     ASSERT(result == 0);
-    int error = pthread_create(&thread, NULL, thread_main, NULL);
-    result = pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int error = pthread_create(&thread, nullptr, thread_main, nullptr);
+    result = pthread_sigmask(SIG_SETMASK, &before, nullptr);
     ASSERT(result == 0);
     if (error == 0) {
         (void)pthread_setname_np(thread, "thole-messages"); /* Shown by top. */
@@ -172,8 +172,8 @@ void messages_begin(void)
         return;
     }
     const cookie_io_functions_t functions = {.write = queue_put};
-    FILE *stream = fopencookie(NULL, "w", functions);
-    if (stream == NULL || !thread_start()) {
+    FILE *stream = fopencookie(nullptr, "w", functions);
+    if (stream == nullptr || !thread_start()) {
         return;
     }
     (void)setvbuf(stream, messages.line, _IOLBF, sizeof messages.line);
@@ -195,7 +195,7 @@ static ssize_t group_put(void *cookie, const char *bytes, size_t count)
     const struct group_stream *own = cookie;
     for (size_t at = 0; at < count;) {
         const char *end = memchr(bytes + at, '\n', count - at);
-        size_t line_bytes = end != NULL ? (size_t)(end - bytes) - at : count - at;
+        size_t line_bytes = end != nullptr ? (size_t)(end - bytes) - at : count - at;
         fprintf(stderr, "group %u: %.*s\n", own->group, (int)line_bytes, bytes + at);
         at += line_bytes + 1;
     }
@@ -206,10 +206,10 @@ FILE *messages_open_group(uint32_t group)
 {
     struct group_stream *own = malloc(sizeof *own);
     const cookie_io_functions_t functions = {.write = group_put};
-    FILE *stream = own != NULL ? fopencookie(own, "w", functions) : NULL;
-    if (stream == NULL) {
+    FILE *stream = own != nullptr ? fopencookie(own, "w", functions) : nullptr;
+    if (stream == nullptr) {
         free(own);
-        return NULL;
+        return nullptr;
     }
     own->group = group;
     (void)setvbuf(stream, own->line, _IOLBF, sizeof own->line);

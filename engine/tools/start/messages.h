@@ -21,7 +21,7 @@ void messages_begin(void);
 void messages_end(void);
 
 /* A stream that passes each whole line to stderr, behind "group G: ". It stays open until the
- * process ends. NULL: there is no memory. */
+ * process ends. nullptr: there is no memory. */
 FILE *messages_open_group(uint32_t group);
 
 #define MESSAGES_QUEUE_BYTES 65536u /* A power of two. */

@@ -20,7 +20,7 @@ static bool shows_progress; /* The manager shows a STATUS line of the start. */
 
 bool notify_is_service(void)
 {
-    return getenv("NOTIFY_SOCKET") != NULL;
+    return getenv("NOTIFY_SOCKET") != nullptr;
 }
 
 /* False: the manager's queue is full. */
@@ -28,7 +28,7 @@ static bool send_report(const char *text)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const char *path = getenv("NOTIFY_SOCKET");
-    size_t bytes = path == NULL ? 0 : strlen(path);
+    size_t bytes = path == nullptr ? 0 : strlen(path);
     if (bytes < 2 || bytes >= sizeof address.sun_path) {
         return true;
     }
@@ -106,7 +106,7 @@ void notify_watchdog(void)
 {
     static uint64_t due_ns;
     uint64_t now_ns = clock_now_ns();
-    if (now_ns >= due_ns && getenv("WATCHDOG_USEC") != NULL && send_report("WATCHDOG=1")) {
+    if (now_ns >= due_ns && getenv("WATCHDOG_USEC") != nullptr && send_report("WATCHDOG=1")) {
         due_ns = now_ns + INTERVAL_NS / 2;
     }
 }

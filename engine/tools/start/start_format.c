@@ -64,7 +64,7 @@ static int format_groups(const struct node_config *config, uint64_t groups, stru
         config_group(config->file, number, &group);
         const struct config_node *self = config_node_of(&group, config->self->id, fault);
         const struct format_flags flags = {.joins_only = true};
-        if (self != NULL && format_node_log(&group, self, flags, fault) == 0) {
+        if (self != nullptr && format_node_log(&group, self, flags, fault) == 0) {
             found.own |= 1ull << number;
         } else if (found.own == 0) {
             return fault_errno(fault);

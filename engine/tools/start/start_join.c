@@ -14,7 +14,7 @@ int start_join_begin(const struct node_config *config, struct fault *fault)
     char id[8];
     (void)snprintf(id, sizeof id, "%u", config->self->id);
     const char *const argv[] = {
-        "thole", "member", "join", id, "--config", config->file_path, NULL,
+        "thole", "member", "join", id, "--config", config->file_path, nullptr,
     };
     const struct child_config child = {.argv = argv, .program = CHILD_THIS_PROGRAM};
     return child_start(&joiner, &child, fault);

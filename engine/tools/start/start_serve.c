@@ -55,10 +55,10 @@ static sigset_t block_signals(void)
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGINT);
     sigaddset(&signals, WAKE_SIGNAL);
-    int result = pthread_sigmask(SIG_BLOCK, &signals, NULL);
+    int result = pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     ASSERT(result == 0);
     struct sigaction ignore = {.sa_handler = SIG_IGN};
-    result = sigaction(SIGPIPE, &ignore, NULL);
+    result = sigaction(SIGPIPE, &ignore, nullptr);
     ASSERT(result == 0);
     return signals;
 }
@@ -79,7 +79,7 @@ static void adjust_code(int result, struct fault *fault)
 /* Empty the files of the first `count` captures, so that the next start can use them. */
 static void discard_captures(const struct node_config *configs, uint32_t count)
 {
-    for (uint32_t i = 0; i < count && configs[i].pcap != NULL; i++) {
+    for (uint32_t i = 0; i < count && configs[i].pcap != nullptr; i++) {
         capture_file_discard(configs[i].pcap);
     }
 }
@@ -90,7 +90,7 @@ static int open_groups(struct node_groups *groups,
                        uint32_t count,
                        struct fault *fault)
 {
-    for (uint32_t i = 0; i < count && configs[i].pcap != NULL; i++) {
+    for (uint32_t i = 0; i < count && configs[i].pcap != nullptr; i++) {
         int result = capture_file_open(configs[i].pcap, fault);
         if (result != 0) {
             discard_captures(configs, i);
@@ -215,7 +215,7 @@ static int wait_for_end(struct node_groups *groups,
     const struct timespec moment = {.tv_nsec = 1000000};
     bool is_opening = true;
     while (true) {
-        int number = sigtimedwait(signals, NULL, is_opening ? &moment : &second);
+        int number = sigtimedwait(signals, nullptr, is_opening ? &moment : &second);
         ASSERT(number > 0 || errno == EAGAIN || errno == EINTR);
         bool works = node_groups_watch(groups);
         bool may_read_files = !is_opening || number == WAKE_SIGNAL; /* Not every moment. */
@@ -250,7 +250,7 @@ find_faults(const struct node_groups *groups, const struct progress *progress, s
     for (uint32_t i = 0; i < groups->count; i++) {
         const struct node *node = &groups->nodes[i];
         int result = node->stop.result;
-        if (!node_was_opened(node) && node->capture == NULL) {
+        if (!node_was_opened(node) && node->capture == nullptr) {
             discard_captures(&node->config, 1);
         }
         if (result == -ECANCELED && !node_was_opened(node)) {

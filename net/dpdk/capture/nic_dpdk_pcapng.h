@@ -34,7 +34,7 @@ static inline void pcapng_set_time(struct rte_mbuf *block, uint64_t time)
 MUST_USE int pcapng_add_port(struct rte_pcapng *file, uint16_t port);
 
 /* Copy a packet into a block of the file. It was captured at `cycles` of the time stamp counter,
- * which must never decrease in one file. Returns NULL if the pool is empty. */
+ * which must never decrease in one file. Returns nullptr if the pool is empty. */
 struct rte_mbuf *pcapng_copy(const struct pcapng_port *port,
                              const struct rte_mbuf *packet,
                              uint64_t cycles,

@@ -48,7 +48,7 @@ struct rte_mbuf *pcapng_copy(const struct pcapng_port *port,
     struct rte_mbuf *block = rte_pcapng_copy(port->id, 0, packet, port->blocks, port->snap_bytes,
                                              now_cycles, (enum rte_pcapng_direction)direction);
     (void)pthread_mutex_unlock(&shared.lock);
-    if (block != NULL) {
+    if (block != nullptr) {
         pcapng_set_time(block, time_ns(cycles));
     }
     return block;
@@ -58,7 +58,7 @@ int64_t
 pcapng_write_stats(struct rte_pcapng *file, uint16_t port, uint64_t received, uint64_t dropped)
 {
     (void)pthread_mutex_lock(&shared.lock);
-    int64_t bytes = rte_pcapng_write_stats(file, port, NULL, 0, 0, received, dropped);
+    int64_t bytes = rte_pcapng_write_stats(file, port, nullptr, 0, 0, received, dropped);
     (void)pthread_mutex_unlock(&shared.lock);
     return bytes;
 }

@@ -11,8 +11,8 @@ struct rte_mbuf *pcapng_copy(const struct pcapng_port *port,
                              enum pcapng_direction direction)
 {
     struct rte_mbuf *block = rte_pcapng_copy(port->id, 0, packet, port->blocks, port->snap_bytes,
-                                             (enum rte_pcapng_direction)direction, NULL);
-    if (block != NULL) {
+                                             (enum rte_pcapng_direction)direction, nullptr);
+    if (block != nullptr) {
         /* The library has noted the present time, but the packet has waited for the writer. Until
          * the library writes the block, the time is in cycles. */
         pcapng_set_time(block, cycles);
@@ -23,5 +23,5 @@ struct rte_mbuf *pcapng_copy(const struct pcapng_port *port,
 int64_t
 pcapng_write_stats(struct rte_pcapng *file, uint16_t port, uint64_t received, uint64_t dropped)
 {
-    return rte_pcapng_write_stats(file, port, received, dropped, NULL);
+    return rte_pcapng_write_stats(file, port, received, dropped, nullptr);
 }

@@ -7,5 +7,5 @@
 
 int pcapng_add_port(struct rte_pcapng *file, uint16_t port)
 {
-    return rte_pcapng_add_interface(file, port, NULL, NULL, NULL);
+    return rte_pcapng_add_interface(file, port, nullptr, nullptr, nullptr);
 }

@@ -9,5 +9,5 @@
 
 int pcapng_add_port(struct rte_pcapng *file, uint16_t port)
 {
-    return rte_pcapng_add_interface(file, port, ETHERNET, NULL, NULL, NULL);
+    return rte_pcapng_add_interface(file, port, ETHERNET, nullptr, nullptr, nullptr);
 }

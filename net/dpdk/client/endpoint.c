@@ -32,7 +32,7 @@ static bool endpoint_has_frame(struct nic *nic)
 {
     struct endpoint *endpoint = to_endpoint(nic);
     bool has_more = true;
-    for (uint32_t i = 0; inbox_peek(endpoint->member.inbox) == NULL; i++) {
+    for (uint32_t i = 0; inbox_peek(endpoint->member.inbox) == nullptr; i++) {
         if (!has_more || i == RX_BURSTS_MAX) {
             return false;
         }
@@ -46,7 +46,7 @@ static void signal_remaining_frames(const struct queue_member *member)
     if (member->state != MEMBER_POLLS) {
         inbox_wake(member->inbox);
     }
-    if (member->arrival != NULL) {
+    if (member->arrival != nullptr) {
         *member->arrival = true;
     }
 }
@@ -57,17 +57,17 @@ static uint32_t endpoint_rx_burst(struct nic *nic, struct nic_frame *frames, uin
     const struct queue_member *member = &endpoint->member;
     uint32_t count = 0;
     (void)endpoint_has_frame(nic);
-    if (member->arrival != NULL && *member->arrival) {
+    if (member->arrival != nullptr && *member->arrival) {
         (void)atomic_exchange(member->arrival, false); /* Before the look at the inbox. */
     }
     const struct inbox_slot *slot = inbox_peek(member->inbox);
-    for (; slot != NULL && count < frames_max; slot = inbox_peek_at(member->inbox, ++count)) {
+    for (; slot != nullptr && count < frames_max; slot = inbox_peek_at(member->inbox, ++count)) {
         frames[count] = (struct nic_frame){.data = slot->packet + QUEUE_SENDER_BYTES,
                                            .bytes = slot->bytes - QUEUE_SENDER_BYTES};
         memcpy(&frames[count].from, slot->packet, QUEUE_SENDER_BYTES);
         nic->counters.rx_bytes += frames[count].bytes;
     }
-    if (slot != NULL) {
+    if (slot != nullptr) {
         signal_remaining_frames(member);
     } else if (count == 0 && member->state != MEMBER_POLLS) {
         inbox_rest(member->inbox);
@@ -75,7 +75,7 @@ static uint32_t endpoint_rx_burst(struct nic *nic, struct nic_frame *frames, uin
     /* After the one reply to one request, another burst would only poll the device for others. A
      * listener needs that burst, which clears its descriptor. */
     nic->was_drained =
-        count == 1 && slot == NULL && endpoint->sent_count == 1 && member->state == MEMBER_POLLS;
+        count == 1 && slot == nullptr && endpoint->sent_count == 1 && member->state == MEMBER_POLLS;
     endpoint->sent_count = count > 0 ? 0 : endpoint->sent_count;
     nic->counters.rx_frames += count;
     nic->counters.rx_no_buffer =
@@ -119,7 +119,7 @@ static int begin_listening(struct endpoint *endpoint, enum member_state state)
         return member->epoll_fd;
     }
     shared_queue_set_state(endpoint->queue, member, state);
-    if (inbox_peek(member->inbox) != NULL) {
+    if (inbox_peek(member->inbox) != nullptr) {
         inbox_wake(member->inbox);
     } else {
         inbox_rest(member->inbox);

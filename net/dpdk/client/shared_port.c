@@ -168,7 +168,7 @@ static void stand_in(struct shared_port *port)
 static void take_turn(struct shared_port *port)
 {
     const struct nic *device = port->queues[0].device;
-    if (device == NULL) {
+    if (device == nullptr) {
         struct fault ignored; /* The endpoints report that the link is down. */
         wait_for_turn(port, &(struct pollfd){0}, 0, PORT_CHECK_NS);
         if (!port->must_stop) {
@@ -189,7 +189,7 @@ static void *port_run(void *context)
     sigset_t bus_error;
     (void)sigemptyset(&bus_error);
     (void)sigaddset(&bus_error, SIGBUS);
-    (void)pthread_sigmask(SIG_UNBLOCK, &bus_error, NULL);
+    (void)pthread_sigmask(SIG_UNBLOCK, &bus_error, nullptr);
     (void)pthread_setname_np(pthread_self(), "thole-port");
     port->result = first_open(port);
     if (port->result == 0) {
@@ -199,10 +199,10 @@ static void *port_run(void *context)
     while (port->result == 0 && !port->must_stop) {
         take_turn(port);
     }
-    if (port->queues[0].device != NULL) {
+    if (port->queues[0].device != nullptr) {
         device_close(port);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- The table of ports ---- */
@@ -211,9 +211,9 @@ static void port_free(struct shared_port *port)
 {
     port->must_stop = true;
     (void)eventfd_write(port->event_fd, 1);
-    int result = pthread_join(port->thread, NULL);
+    int result = pthread_join(port->thread, nullptr);
     ASSERT(result == 0);
-    table[port->number] = NULL;
+    table[port->number] = nullptr;
     (void)close(port->event_fd);
     free(port);
 }
@@ -225,7 +225,7 @@ static int port_create(uint32_t number,
 {
     uint32_t count = config->queue_count == 0 ? 1 : config->queue_count;
     struct shared_port *port = calloc(1, sizeof *port + count * sizeof port->queues[0]);
-    if (port == NULL) {
+    if (port == nullptr) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for a port");
         return -ENOMEM;
     }
@@ -291,7 +291,7 @@ static int port_find(const struct client_port_config *config, struct fault *faul
     }
     uint32_t unused = PORTS_MAX;
     for (uint32_t number = 0; number < PORTS_MAX; number++) {
-        if (table[number] == NULL) {
+        if (table[number] == nullptr) {
             unused = number;
         } else if (has_device(table[number], spec, link.path) &&
                    has_options(table[number], config)) {

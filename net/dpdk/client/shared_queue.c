@@ -38,11 +38,11 @@ static void lock(struct shared_queue *queue)
 
 static enum stand_in_duty needed_duty(const struct shared_queue *queue)
 {
-    bool watcher_listens = queue->watcher != NULL && queue->watcher->state != MEMBER_POLLS;
+    bool watcher_listens = queue->watcher != nullptr && queue->watcher->state != MEMBER_POLLS;
     if (queue->listener_count == (watcher_listens ? 1 : 0)) {
         return STAND_IN_RESTS;
     }
-    return queue->watcher != NULL || queue->is_busy_polled ? STAND_IN_POLLS : STAND_IN_WATCHES;
+    return queue->watcher != nullptr || queue->is_busy_polled ? STAND_IN_POLLS : STAND_IN_WATCHES;
 }
 
 /* Every change ends here, so the stand-in cannot miss one that needs it. */
@@ -63,9 +63,10 @@ static void unlock(struct shared_queue *queue)
 
 static void dismiss_watcher(struct shared_queue *queue)
 {
-    if (UNLIKELY(queue->watcher != NULL)) {
-        (void)epoll_ctl(queue->watcher->epoll_fd, EPOLL_CTL_DEL, nic_wait_fd(queue->device), NULL);
-        queue->watcher = NULL;
+    if (UNLIKELY(queue->watcher != nullptr)) {
+        (void)epoll_ctl(queue->watcher->epoll_fd, EPOLL_CTL_DEL, nic_wait_fd(queue->device),
+                        nullptr);
+        queue->watcher = nullptr;
     }
     queue->streak = 0;
 }
@@ -75,7 +76,8 @@ static void consider_as_watcher(struct shared_queue *queue, struct queue_member 
 {
     bool is_alone =
         queue->member_count == 1 || (queue->last_user == listener && queue->streak == QUEUE_STREAK);
-    if (is_alone && queue->watcher == NULL && queue->has_descriptor && queue->device != NULL &&
+    if (is_alone && queue->watcher == nullptr && queue->has_descriptor &&
+        queue->device != nullptr &&
         epoll_ctl(listener->epoll_fd, EPOLL_CTL_ADD, nic_wait_fd(queue->device),
                   &(struct epoll_event){.events = EPOLLIN}) == 0) {
         queue->watcher = listener;
@@ -144,23 +146,23 @@ static struct queue_member **place_of(struct shared_queue *queue, uint16_t udp_p
     return &queue->members[index % QUEUE_MEMBERS_MAX];
 }
 
-/* Returns the member that has got the frame, or NULL. */
+/* Returns the member that has got the frame, or nullptr. */
 static struct queue_member *deliver(struct shared_queue *queue, const struct nic_frame *frame)
 {
     uint16_t udp_port = nic_dpdk_port_destination(frame);
     struct queue_member *to = *place_of(queue, udp_port);
-    if (to == NULL || to->nic.self.port != udp_port) {
-        return NULL;
+    if (to == nullptr || to->nic.self.port != udp_port) {
+        return nullptr;
     }
     note_traffic(queue, to);
     struct inbox_slot *slot = inbox_reserve(to->inbox, QUEUE_SENDER_BYTES + frame->bytes);
-    if (slot == NULL) {
-        return NULL;
+    if (slot == nullptr) {
+        return nullptr;
     }
     memcpy(slot->packet, &frame->from, QUEUE_SENDER_BYTES);
     memcpy(slot->packet + QUEUE_SENDER_BYTES, frame->data, frame->bytes);
     inbox_publish(slot);
-    if (to->arrival != NULL) {
+    if (to->arrival != nullptr) {
         atomic_store_explicit(to->arrival, true, memory_order_release);
     }
     return to;
@@ -173,10 +175,11 @@ static bool sort_and_unlock(struct shared_queue *queue, const struct queue_membe
     struct nic_frame frames[RX_BURST_MAX];
     struct queue_member *listeners[RX_BURST_MAX];
     uint32_t listener_count = 0;
-    uint32_t count = queue->device == NULL ? 0 : nic_rx_burst(queue->device, frames, RX_BURST_MAX);
+    uint32_t count =
+        queue->device == nullptr ? 0 : nic_rx_burst(queue->device, frames, RX_BURST_MAX);
     for (uint32_t i = 0; i < count; i++) {
         struct queue_member *to = deliver(queue, &frames[i]);
-        if (to != NULL && to != awake && to->state != MEMBER_POLLS) {
+        if (to != nullptr && to != awake && to->state != MEMBER_POLLS) {
             to->waker_count++;
             listeners[listener_count++] = to;
         }
@@ -185,7 +188,7 @@ static bool sort_and_unlock(struct shared_queue *queue, const struct queue_membe
         nic_rx_release(queue->device, frames, count);
     }
     bool has_more =
-        count == RX_BURST_MAX || (queue->device != NULL && queue->device->was_cut_short);
+        count == RX_BURST_MAX || (queue->device != nullptr && queue->device->was_cut_short);
     unlock(queue);
     for (uint32_t i = 0; i < listener_count; i++) {
         inbox_wake(listeners[i]->inbox);
@@ -207,7 +210,7 @@ bool shared_queue_receive(struct shared_queue *queue, struct queue_member *membe
         consider_as_watcher(queue, member);
     }
     atomic_store_explicit(&queue->was_polled, true, memory_order_relaxed);
-    member->nic.link_is_down = queue->device == NULL || queue->device->link_is_down;
+    member->nic.link_is_down = queue->device == nullptr || queue->device->link_is_down;
     member->nic.was_cut_short = sort_and_unlock(queue, member);
     return member->nic.was_cut_short;
 }
@@ -224,7 +227,7 @@ uint32_t shared_queue_send(struct shared_queue *queue,
     lock(queue);
     note_traffic(queue, member);
     inbox_rewind(member->inbox); /* Its producers need the mutex. */
-    if (queue->device != NULL) {
+    if (queue->device != nullptr) {
         uint64_t before_bytes = queue->device->counters.tx_bytes;
         nic_dpdk_port_set_source(queue->device, nic->self.port);
         sent = nic_tx_burst(queue->device, sends, count);
@@ -274,7 +277,7 @@ struct nic *shared_queue_detach(struct shared_queue *queue)
     lock(queue);
     dismiss_watcher(queue);
     struct nic *device = queue->device;
-    queue->device = NULL;
+    queue->device = nullptr;
     unlock(queue);
     return device;
 }
@@ -284,7 +287,7 @@ static void sort_all(struct shared_queue *queue)
     bool has_more = true;
     for (uint32_t i = 0; has_more && i < PORT_DESCRIPTORS / RX_BURST_MAX; i++) {
         lock(queue);
-        has_more = sort_and_unlock(queue, NULL);
+        has_more = sort_and_unlock(queue, nullptr);
     }
 }
 
@@ -319,7 +322,7 @@ static uint16_t find_udp_port(struct shared_queue *queue)
     uint32_t count = NIC_EPHEMERAL_COUNT / queue->queue_count;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t offset = queue->next_index++ % count * queue->queue_count + queue->number;
-        if (*place_of(queue, (uint16_t)(NIC_EPHEMERAL_FIRST + offset)) == NULL) {
+        if (*place_of(queue, (uint16_t)(NIC_EPHEMERAL_FIRST + offset)) == nullptr) {
             return (uint16_t)(NIC_EPHEMERAL_FIRST + offset);
         }
     }
@@ -331,7 +334,7 @@ int shared_queue_join(struct shared_queue *queue, struct queue_member *member, b
     lock(queue);
     uint16_t udp_port = owns_queue ? queue->udp_port : find_udp_port(queue);
     if (udp_port != 0) {
-        ASSERT(*place_of(queue, udp_port) == NULL);
+        ASSERT(*place_of(queue, udp_port) == nullptr);
         member->nic.self = (struct nic_address){IP_V4(queue->ipv4), udp_port};
         *place_of(queue, udp_port) = member;
         queue->member_count++;
@@ -346,10 +349,10 @@ void shared_queue_leave(struct shared_queue *queue, struct queue_member *member)
     lock(queue);
     if (queue->last_user == member) {
         dismiss_watcher(queue);
-        queue->last_user = NULL;
+        queue->last_user = nullptr;
     }
     ASSERT(queue->watcher != member);
-    *place_of(queue, member->nic.self.port) = NULL;
+    *place_of(queue, member->nic.self.port) = nullptr;
     queue->member_count--;
     queue->listener_count -= member->state != MEMBER_POLLS;
     unlock(queue);

@@ -63,7 +63,7 @@ struct shared_queue {
     _Atomic bool was_polled; /* By a member, in the stand-in's current period. */
 
     pthread_mutex_t mutex; /* For the rest. */
-    struct nic *device;    /* NULL: it is closed. */
+    struct nic *device;    /* nullptr: it is closed. */
     struct queue_member *watcher;
     const struct queue_member *last_user; /* It had the last `streak` sends and frames. */
     uint32_t streak;

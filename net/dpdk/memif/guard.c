@@ -99,7 +99,7 @@ pthread_mutex_t *memif_guard_add(uint16_t device_id)
      * thread outlives rte_eal_cleanup(), and would read them from unmapped memory. */
     eal_keep_running();
     if (guard.device_count++ == 0) {
-        int result = rte_eal_alarm_set(1, on_alarm, NULL);
+        int result = rte_eal_alarm_set(1, on_alarm, nullptr);
         ASSERT(result == 0);
     }
     wait_for_interrupt_thread();
@@ -114,7 +114,8 @@ void memif_guard_remove(uint16_t device_id)
     guard.device_count--;
     wait_for_interrupt_thread();
     if (guard.device_count == 0) {
-        (void)rte_eal_alarm_cancel(on_alarm, NULL); /* It waits until the callback has returned. */
+        (void)rte_eal_alarm_cancel(on_alarm,
+                                   nullptr); /* It waits until the callback has returned. */
     }
 }
 
@@ -142,7 +143,7 @@ static int interrupt_set_renew(void)
     }
     (void)sem_init(&renewal.done, 0, 0);
     struct rte_intr_handle *source = rte_intr_instance_alloc(RTE_INTR_INSTANCE_F_PRIVATE);
-    bool is_registered = source != NULL && rte_intr_fd_set(source, renewal.event_fd) == 0 &&
+    bool is_registered = source != nullptr && rte_intr_fd_set(source, renewal.event_fd) == 0 &&
                          rte_intr_type_set(source, RTE_INTR_HANDLE_EXT) == 0 &&
                          rte_intr_callback_register(source, on_renewal, &renewal) == 0;
     while (is_registered && sem_wait(&renewal.done) != 0) {

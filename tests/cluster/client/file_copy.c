@@ -51,7 +51,7 @@ int main(int argc, char **argv)
                                       .on_completion = require_commit};
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
-    if (client == NULL) {
+    if (client == nullptr) {
         errx(3, "%s", error.text);
     }
     for (size_t number = 0; !feof(stdin) && !ferror(stdin); number++) {

@@ -109,10 +109,10 @@ static void lose_session(struct thole *client, bool ends)
 {
     const struct thole_query end = {
         .size = sizeof end, .verb = THOLE_END_SESSION, .name = settings.session};
-    struct thole *standby = thole_client_open(&settings, NULL);
-    require(client, standby != NULL, "a standby");
+    struct thole *standby = thole_client_open(&settings, nullptr);
+    require(client, standby != nullptr, "a standby");
     if (ends) {
-        require(standby, thole_ask(standby, &end, NULL) == 0, "the end of the session");
+        require(standby, thole_ask(standby, &end, nullptr) == 0, "the end of the session");
         put_in_grandchild(client);
     }
     put(standby, "standby");
@@ -166,7 +166,7 @@ int main(int argc, char **argv)
     settings.session = argv[3];
     struct thole_error error;
     struct thole *client = thole_client_open(&settings, &error);
-    if (client == NULL) {
+    if (client == nullptr) {
         fprintf(stderr, "%s\n", error.text);
         return 1;
     }

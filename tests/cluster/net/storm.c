@@ -162,7 +162,7 @@ static bool address_parse(const char *text, struct sockaddr_in *address)
 {
     char host[32];
     const char *colon = strchr(text, ':');
-    size_t host_bytes = colon == NULL ? strlen(text) : (size_t)(colon - text);
+    size_t host_bytes = colon == nullptr ? strlen(text) : (size_t)(colon - text);
     if (host_bytes >= sizeof host) {
         return false;
     }
@@ -170,15 +170,16 @@ static bool address_parse(const char *text, struct sockaddr_in *address)
     host[host_bytes] = '\0';
     *address = (struct sockaddr_in){
         .sin_family = AF_INET,
-        .sin_port = htons(colon == NULL ? 0 : (uint16_t)strtoul(colon + 1, NULL, 10)),
+        .sin_port = htons(colon == nullptr ? 0 : (uint16_t)strtoul(colon + 1, nullptr, 10)),
     };
     return inet_pton(AF_INET, host, &address->sin_addr) == 1;
 }
 
 static bool targets_parse(char *text, struct options *options)
 {
-    char *rest = NULL;
-    for (char *word = strtok_r(text, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
+    char *rest = nullptr;
+    for (char *word = strtok_r(text, ",", &rest); word != nullptr;
+         word = strtok_r(nullptr, ",", &rest)) {
         if (options->to_count == TARGETS_MAX ||
             !address_parse(word, &options->to[options->to_count++])) {
             return false;
@@ -189,8 +190,9 @@ static bool targets_parse(char *text, struct options *options)
 
 static bool kinds_parse(char *text, struct options *options)
 {
-    char *rest = NULL;
-    for (char *word = strtok_r(text, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
+    char *rest = nullptr;
+    for (char *word = strtok_r(text, ",", &rest); word != nullptr;
+         word = strtok_r(nullptr, ",", &rest)) {
         uint32_t kind = 0;
         while (kind < KIND_COUNT && strcmp(word, kind_names[kind]) != 0) {
             kind++;
@@ -215,17 +217,17 @@ static bool option_parse(const char *name, char *value, struct options *options)
         return address_parse(value, &options->from);
     }
     if (strcmp(name, "--cluster") == 0) {
-        options->cluster = strtoull(value, NULL, 16);
+        options->cluster = strtoull(value, nullptr, 16);
     } else if (strcmp(name, "--seed") == 0) {
-        options->seed = strtoull(value, NULL, 10);
+        options->seed = strtoull(value, nullptr, 10);
     } else if (strcmp(name, "--count") == 0) {
-        options->count = strtoull(value, NULL, 10);
+        options->count = strtoull(value, nullptr, 10);
     } else if (strcmp(name, "--seconds") == 0) {
-        options->seconds = strtod(value, NULL);
+        options->seconds = strtod(value, nullptr);
     } else if (strcmp(name, "--listen") == 0) {
-        options->listen = strtod(value, NULL);
+        options->listen = strtod(value, nullptr);
     } else if (strcmp(name, "--bytes-max") == 0) {
-        options->bytes_max = (uint32_t)strtoul(value, NULL, 10);
+        options->bytes_max = (uint32_t)strtoul(value, nullptr, 10);
     } else {
         return false;
     }
@@ -320,7 +322,7 @@ int main(int count, char **texts)
         return 1;
     }
     struct sigaction action = {.sa_handler = stop};
-    (void)sigaction(SIGTERM, &action, NULL);
+    (void)sigaction(SIGTERM, &action, nullptr);
     struct tally tally = {0};
     uint64_t begin_ns = now_ns();
     send_all(fd, &options, &tally);
@@ -328,7 +330,7 @@ int main(int count, char **texts)
     uint64_t until_ns = end_ns + (uint64_t)(options.listen * 1e9);
     while (now_ns() < until_ns) {
         struct timespec delay = {.tv_nsec = 1000000};
-        (void)nanosleep(&delay, NULL);
+        (void)nanosleep(&delay, nullptr);
         count_replies(fd, &tally);
     }
     printf("{\"sent\": %" PRIu64 ", \"unsent\": %" PRIu64 ", \"replies\": %" PRIu64

@@ -12,7 +12,7 @@
 static bool answers_end(const struct sim *sim, const struct wire_header *header)
 {
     const struct sim_incarnation *client = ledger_incarnation(sim, header->to_incarnation);
-    return client != NULL && client->requests_end &&
+    return client != nullptr && client->requests_end &&
            header->token - client->end_token + INT32_MAX < UINT32_MAX;
 }
 
@@ -46,7 +46,7 @@ static const struct sim_incarnation *incarnation_of(struct sim *sim,
     /* The first scripted client has no session, but sends the plain copies of clients/stray.c. */
     const bool is_for_copy =
         answer->endpoint == sim->swarm.node_count && !answer->is_open && answer->reply.session != 0;
-    if (incarnation == NULL || (incarnation->endpoint != answer->endpoint && !is_for_copy)) {
+    if (incarnation == nullptr || (incarnation->endpoint != answer->endpoint && !is_for_copy)) {
         sim_violation(sim, "node %u replies to a client that does not exist", answer->node + 1);
     }
     return incarnation;
@@ -120,8 +120,9 @@ static void plain_check(struct sim *sim, const struct sim_answer *answer)
     for (uint32_t i = 0; i < reply->record_count; i++) {
         uint64_t sequence = reply->first_sequence + i;
         struct sim_stream *stream = ledger_stream(sim, 0, sequence);
-        struct sim_record *record = stream == NULL ? NULL : ledger_record(sim, stream, sequence);
-        if (record == NULL ||
+        struct sim_record *record =
+            stream == nullptr ? nullptr : ledger_record(sim, stream, sequence);
+        if (record == nullptr ||
             sequence >> SIM_NUMBER_SHIFT != answer->endpoint - sim->swarm.node_count + 1) {
             sim_violation(sim, "a client gets a reply to a request that it never sent");
         }
@@ -161,7 +162,7 @@ decided_check(struct sim *sim, const struct sim_answer *answer, struct sim_strea
     const struct wire_reply *reply = &answer->reply;
     for (uint32_t i = 0; i < reply->record_count; i++) {
         struct sim_record *record = ledger_record(sim, stream, reply->first_sequence + i);
-        if (record == NULL) {
+        if (record == nullptr) {
             sim_violation(sim, "a client gets a reply to a record that it never sent");
         }
         if (reply->status == WIRE_OK) {
@@ -183,7 +184,7 @@ static void fenced_check(struct sim *sim,
                          uint64_t next_sequence)
 {
     const struct sim_register *later = ledger_register(sim, stream, epoch + 1);
-    if (later == NULL) {
+    if (later == nullptr) {
         sim_violation(sim, "the newest writer of session %" PRIu64 " is fenced in epoch %u",
                       stream->session, epoch);
     }
@@ -200,7 +201,7 @@ static void fenced_check(struct sim *sim,
  * ended session of the same name can give it a further one, of which it does not know. */
 static uint32_t epoch_of(const struct sim *sim, const struct sim_stream *stream, uint64_t owner)
 {
-    uint32_t at = stream == NULL ? 0 : stream->newest_register;
+    uint32_t at = stream == nullptr ? 0 : stream->newest_register;
     uint32_t epoch = 0;
     for (; at != 0; at = sim->ledger.registers[at].previous) {
         epoch = sim->ledger.registers[at].owner == owner ? sim->ledger.registers[at].epoch : epoch;
@@ -263,9 +264,9 @@ static void opened_check(struct sim *sim,
 {
     const struct sim_stream *stream = ledger_session(sim, reply->session);
     const struct sim_register *registered =
-        stream == NULL ? NULL : ledger_register(sim, stream, reply->epoch);
+        stream == nullptr ? nullptr : ledger_register(sim, stream, reply->epoch);
     /* A child of fork() first asks whether a relative owns the session. */
-    if (registered == NULL ||
+    if (registered == nullptr ||
         (registered->owner != incarnation->owner &&
          !ledger_is_relative(sim, incarnation, registered->owner)) ||
         !ledger_name_is(stream, incarnation->name, incarnation->name_bytes)) {
@@ -301,8 +302,8 @@ static void open_fenced_check(struct sim *sim,
         }
         const struct sim_register *registered = ledger_register(sim, stream, reply->epoch);
         /* A late copy of a child's question names the relative, also if the child is the owner. */
-        lawful = lawful || (registered != NULL && (registered->owner != incarnation->owner ||
-                                                   incarnation->asks_for_relative));
+        lawful = lawful || (registered != nullptr && (registered->owner != incarnation->owner ||
+                                                      incarnation->asks_for_relative));
     }
     if (!lawful) {
         sim_violation(sim,

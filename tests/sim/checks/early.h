@@ -18,11 +18,11 @@ uint64_t early_floor(const struct sim *sim, uint32_t reply_count);
 /* clients/program_early.c */
 /* Whether the next writer accepts early outcomes. */
 bool early_outcomes_are_drawn(struct sim *sim);
-/* Returns what contradicts this early outcome, or NULL. */
+/* Returns what contradicts this early outcome, or nullptr. */
 const char *early_outcomes_note(struct sim_writing *writing,
                                 const struct sim_accepted *record,
                                 uint64_t offset);
-/* The oldest one that awaits its confirmation, or NULL. */
+/* The oldest one that awaits its confirmation, or nullptr. */
 const struct sim_replicated *early_outcomes_oldest(const struct sim_writing *writing);
 /* Whether the record is committed at the offset of its outcome. */
 bool early_outcome_is_in_place(const struct sim *sim, const struct sim_replicated *record);

@@ -97,7 +97,7 @@ static struct entry_id entry_with(const struct log *log, uint64_t offset)
     return (struct entry_id){log_entry(log, index)->term, index};
 }
 
-/* Why the leader must not send this reply; NULL: it may. */
+/* Why the leader must not send this reply; nullptr: it may. */
 static const char *reply_fault(struct sim *sim, uint32_t leader, const struct promise *promise)
 {
     const struct wire_reply *reply = &promise->reply;
@@ -116,7 +116,7 @@ static const char *reply_fault(struct sim *sim, uint32_t leader, const struct pr
     }
     const struct sim_record *record =
         ledger_record(sim, ledger_session(sim, reply->session), reply->first_sequence);
-    return record == NULL ? "no client has sent the record" : NULL;
+    return record == nullptr ? "no client has sent the record" : nullptr;
 }
 
 void early_check_reply(struct sim *sim, uint32_t number, const struct wire_reply *reply)
@@ -133,7 +133,7 @@ void early_check_reply(struct sim *sim, uint32_t number, const struct wire_reply
     SIM_TRACE(sim, "node %u answers early for entry %" PRIu64, number + 1, promise->entry.index);
     sim->totals->covers.early_replies++;
     const char *fault = reply_fault(sim, number, promise);
-    if (fault != NULL) {
+    if (fault != nullptr) {
         sim_violation(sim, "node %u answers early for entry %" PRIu64 ", but %s", number + 1,
                       promise->entry.index, fault);
     }

@@ -36,7 +36,7 @@ void portions_apply(struct sim *sim, const uint8_t *entry)
     const struct portion *portion = portion_of(entry);
     bool follows_joined = sim->committed[header->index - 1].is_joined;
     sim->committed[header->index].is_joined = header->is_joined;
-    if (portion != NULL) {
+    if (portion != nullptr) {
         check_portion(sim, entry, portion);
     } else if (header->is_joined && (!follows_joined || header->record_count > 0)) {
         sim_violation(sim, "entry %lu is joined, and lacks a portion", header->index);

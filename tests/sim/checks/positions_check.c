@@ -52,12 +52,12 @@ bool positions_was_requested(uint8_t action, const struct reader_position *reade
     return *slot_of(digest_of(action, *reader)) != 0;
 }
 
-/* `before` is NULL for a new reader, which a rewind adds too. */
+/* `before` is nullptr for a new reader, which a rewind adds too. */
 static bool may_change(const struct reader_position *before, const struct reader_position *after)
 {
     const bool is_set = positions_was_requested(WIRE_POSITION_SET, after);
     const bool is_rewound = positions_was_requested(WIRE_POSITION_REWIND, after);
-    if (before == NULL) {
+    if (before == nullptr) {
         return is_set || is_rewound;
     }
     return after->offset == before->offset ||
@@ -73,10 +73,10 @@ void positions_check_entry(struct sim *sim, const uint8_t *entry)
     for (uint32_t i = 0; is_valid && i < next.count; i++) {
         const struct reader_position *before = positions_find(positions, &next.readers[i]);
         is_valid = may_change(before, &next.readers[i]);
-        covers->positions_rewound += before != NULL && next.readers[i].offset < before->offset;
+        covers->positions_rewound += before != nullptr && next.readers[i].offset < before->offset;
     }
     for (uint32_t i = 0; is_valid && i < positions->count; i++) {
-        if (positions_find(&next, &positions->readers[i]) == NULL) {
+        if (positions_find(&next, &positions->readers[i]) == nullptr) {
             const struct reader_position *gone = &positions->readers[i];
             is_valid = positions_was_requested(WIRE_POSITION_REMOVE, gone) ||
                        (reader_is_hold_mark(gone) && !positions_has_marked(&next, gone));

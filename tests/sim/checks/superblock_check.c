@@ -10,7 +10,7 @@ static bool members_go_back(const struct kept_members *last, const struct kept_m
     return last->log_id == next->log_id && next->committed_index < last->committed_index;
 }
 
-/* The name of a member of struct superblock that has fallen; NULL: none has. */
+/* The name of a member of struct superblock that has fallen; nullptr: none has. */
 static const char *find_fall(const struct superblock *last, const struct superblock *next)
 {
     const struct {
@@ -42,7 +42,7 @@ static const char *find_fall(const struct superblock *last, const struct superbl
     if (last->term == next->term && last->vote != 0 && last->vote != next->vote) {
         return "vote";
     }
-    return members_go_back(&last->members, &next->members) ? "members.committed_index" : NULL;
+    return members_go_back(&last->members, &next->members) ? "members.committed_index" : nullptr;
 }
 
 void superblock_check_update(const struct sim_disk *disk, const struct superblock *next)
@@ -52,8 +52,8 @@ void superblock_check_update(const struct sim_disk *disk, const struct superbloc
     const bool may_have_lost =
         sim->nodes[disk->node].decayed && next->incarnation != disk->superblock.incarnation;
     const struct superblock *last = may_have_lost ? &disk->complete : &disk->superblock;
-    const char *field = last->store == next->store ? find_fall(last, next) : NULL;
-    if (field != NULL && !sim->has_two_histories) {
+    const char *field = last->store == next->store ? find_fall(last, next) : nullptr;
+    if (field != nullptr && !sim->has_two_histories) {
         sim_violation(sim, "the superblock of node %u goes back in `%s`", disk->node + 1, field);
     }
 }

@@ -19,13 +19,13 @@ early_outcomes_note(struct sim_writing *writing, const struct sim_accepted *reco
         (record->payload & SIM_PAYLOAD_LARGE) != 0) {
         return "must wait for its commit";
     }
-    return early_was_promised(noted) ? NULL : "had no such reply";
+    return early_was_promised(noted) ? nullptr : "had no such reply";
 }
 
 const struct sim_replicated *early_outcomes_oldest(const struct sim_writing *writing)
 {
     uint64_t ended = writing->confirmed + writing->failed;
-    return ended < writing->replicated ? &writing->early[ended % SIM_REPLICATED_MAX] : NULL;
+    return ended < writing->replicated ? &writing->early[ended % SIM_REPLICATED_MAX] : nullptr;
 }
 
 bool early_outcome_is_in_place(const struct sim *sim, const struct sim_replicated *record)
@@ -93,7 +93,7 @@ void early_outcomes_check(struct sim *sim, struct sim_program *program)
     }
     sim->totals->covers.early_failed += early->failed - writing->failed;
     writing->failed = early->failed;
-    if (writer_pending(writing->writer) == 0 && early_outcomes_oldest(writing) != NULL) {
+    if (writer_pending(writing->writer) == 0 && early_outcomes_oldest(writing) != nullptr) {
         sim_violation(sim, "the writer of program %u has dropped a replicated record",
                       program->number);
     }

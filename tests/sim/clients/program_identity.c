@@ -90,7 +90,7 @@ static bool decode(const struct sim *sim,
         uint64_t named = 0;
         memcpy(&named, frame->data + offsetof(struct header_layout, to_incarnation), sizeof named);
         const struct sim_incarnation *known = ledger_incarnation(sim, named);
-        bool is_own = known != NULL &&
+        bool is_own = known != nullptr &&
                       known - sim->ledger.incarnations >= program->knowledge.first_incarnation;
         id = is_own ? named : id;
     }
@@ -146,7 +146,7 @@ void identity_sent(struct sim *sim,
     }
 }
 
-/* Why the client must not use the log of one stray node; NULL: it may. */
+/* Why the client must not use the log of one stray node; nullptr: it may. */
 static const char *find_objection(const struct sim *sim, const struct sim_program *program)
 {
     const struct sim_knowledge *knowledge = &program->knowledge;
@@ -166,7 +166,7 @@ static const char *find_objection(const struct sim *sim, const struct sim_progra
         return "a member answers";
     }
     bool waits = (knowledge->listed & ~knowledge->answered) != 0 && !has_waited;
-    return is_first && waits ? "it has not waited for the other nodes" : NULL;
+    return is_first && waits ? "it has not waited for the other nodes" : nullptr;
 }
 
 bool identity_is_misled(struct sim *sim, struct sim_program *program)
@@ -176,7 +176,7 @@ bool identity_is_misled(struct sim *sim, struct sim_program *program)
     if (log_id != 0 && sim->members.applied.log_id != 0 && log_id != sim->members.applied.log_id &&
         !knowledge->is_misled) {
         const char *objection = find_objection(sim, program);
-        if (objection != NULL) {
+        if (objection != nullptr) {
             sim_violation(sim, "program %u uses the log of a stray node, although %s",
                           program->number, objection);
         }

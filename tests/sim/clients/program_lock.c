@@ -165,5 +165,5 @@ const struct sim_fault lock_fault = {
     .percent = 20,
     .prepare = prepare,
     .states =
-        (const char *const[]){"locks_acquired", "locks_broken", "locks_broken_on_retry", NULL},
+        (const char *const[]){"locks_acquired", "locks_broken", "locks_broken_on_retry", nullptr},
 };

@@ -111,7 +111,7 @@ void scripted_begin(struct sim *sim, uint32_t number)
 {
     struct sim_client *client = &sim->clients[number];
     client->target = (uint32_t)prng_below(&sim->random_client, sim->swarm.node_count);
-    client->plain = ledger_add_incarnation(sim, sim->swarm.node_count + number, NULL, 0);
+    client->plain = ledger_add_incarnation(sim, sim->swarm.node_count + number, nullptr, 0);
     memset(client->reads, 0, sizeof client->reads);
     client->next_sequence = (uint64_t)(number + 1) << SIM_NUMBER_SHIFT;
     client->token = 0;

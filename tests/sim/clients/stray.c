@@ -89,7 +89,7 @@ void stray_remember(struct sim *sim,
     remembered->frame_bytes = is_fragment ? wire_head_bytes(WIRE_REQUEST) + frame->payload_bytes
                                           : program->nic.nic.frame_bytes_max;
     remembered->frame.header.to = 0;
-    remembered->frame.payload = NULL;
+    remembered->frame.payload = nullptr;
     remembered->frame.payload_bytes = 0;
     if (!sim->calm && sim_happens(&sim->random_client, sim->swarm.broadcast_ppm)) {
         if (prng_below(&sim->random_client, 2) == 0 && allow_plain_copy(sim, remembered)) {

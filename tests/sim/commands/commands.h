@@ -17,7 +17,7 @@
 #define SIM_POLL_AGAIN_NS 1000u /* Until the next poll, if a deadline is over. */
 
 struct sim_request {
-    const struct sim_request_kind *kind; /* NULL: none is in flight. */
+    const struct sim_request_kind *kind; /* nullptr: none is in flight. */
     struct ask ask;
     uint64_t begun_ns;
     uint64_t page_ns; /* When its last page arrived, or it began. */
@@ -78,7 +78,7 @@ void request_polled(struct sim *sim, struct sim_commands *commands, struct sim_r
 void examination_begin(struct sim *sim, struct sim_commands *commands);
 void examination_cancel(struct sim *sim, struct sim_commands *commands);
 void examination_polled(struct sim *sim, struct sim_commands *commands);
-/* What the last examination says wrongly about a cluster at rest; NULL: nothing. */
+/* What the last examination says wrongly about a cluster at rest; nullptr: nothing. */
 const char *examination_find_error(const struct sim *sim, const struct cluster_view *view);
 
 #endif

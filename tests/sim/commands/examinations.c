@@ -14,13 +14,8 @@ void examination_begin(struct sim *sim, struct sim_commands *commands)
 {
     /* It lacks the steps that ask the kernel why a node is silent. */
     static view_step *const plan[] = {
-        examine_members,
-        examine_election,
-        EXAMINE_DETAILS,
-        examine_leader,
-        EXAMINE_TESTS,
-        EXAMINE_TRENDS,
-        NULL,
+        examine_members, examine_election, EXAMINE_DETAILS, examine_leader,
+        EXAMINE_TESTS,   EXAMINE_TRENDS,   nullptr,
     };
     SIM_TRACE(sim, "commands: an examination begins");
     commands->examined_ns = sim->now_ns;
@@ -183,7 +178,7 @@ static bool only_smallest_lags(const struct sim *sim, const struct cluster_view 
 {
     const struct node_answer *leader =
         answers_find(&view->config, view->answers, view->health.leader);
-    return sim->swarm.retention_bytes == 0 && leader != NULL && leader->status.full &&
+    return sim->swarm.retention_bytes == 0 && leader != nullptr && leader->status.full &&
            leader->status.smallest != 0 &&
            view_select(view, lags) == set_of(leader->status.smallest);
 }
@@ -208,5 +203,6 @@ const char *examination_find_error(const struct sim *sim, const struct cluster_v
     if ((configuration_members(members) & ~unfit & ~view_select(view, answer_is_of_member)) != 0) {
         return "it misses a member that runs";
     }
-    return health->healthy && (unfit & members->voters) != 0 ? "it overlooks a failed voter" : NULL;
+    return health->healthy && (unfit & members->voters) != 0 ? "it overlooks a failed voter"
+                                                             : nullptr;
 }

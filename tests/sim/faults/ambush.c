@@ -94,5 +94,5 @@ const struct sim_fault ambush_fault = {
     .help = "a fault strikes just after a node has done something rare",
     .percent = 25,
     .prepare = prepare,
-    .states = (const char *const[]){"ambushes", NULL},
+    .states = (const char *const[]){"ambushes", nullptr},
 };

@@ -33,7 +33,7 @@ struct corruption {
     uint64_t count;
     uint64_t first_index; /* First and last entry that are tested. */
     uint64_t last_index;
-    uint8_t *older_image; /* The victim's disk before the ring wrapped; NULL: it did not. */
+    uint8_t *older_image; /* The victim's disk before the ring wrapped; nullptr: it did not. */
 };
 
 static uint8_t older_image[SIM_DISK_BYTES];
@@ -380,7 +380,7 @@ static void corrupt_pages(struct corruption *run)
         victim_stop(run);
         page_overwrite(run, at, other->image + at);
         victim_await_repair(run, "a page is from another node");
-        if (run->older_image != NULL) {
+        if (run->older_image != nullptr) {
             if (!holds_older_page(disk, run->older_image, position)) {
                 sim_violation(run->sim, "the image has no older page for position %" PRIu64,
                               position);

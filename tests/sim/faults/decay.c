@@ -118,7 +118,7 @@ const struct sim_fault decay_fault = {
     .prepare = choose_disks,
     .act = corrupt_page,
     .states = (const char *const[]){"bad_pages", "mendings", "mended", "entries_mended",
-                                    "crash_in_mending", NULL},
+                                    "crash_in_mending", nullptr},
 };
 
 /* disk.c tears the writes that a crash or an error interrupts. */
@@ -128,7 +128,7 @@ const struct sim_fault tear_fault = {
     .percent = 20,
     .needs_three_nodes = true,
     .prepare = choose_disks,
-    .states = (const char *const[]){"opened_bounded", "bounds_met", NULL},
+    .states = (const char *const[]){"opened_bounded", "bounds_met", nullptr},
 };
 
 /* As in the product, checkpoints are at most a window apart. */
@@ -145,5 +145,5 @@ const struct sim_fault window_fault = {
     .help = "the write window is smaller than the ring, so recovery stops early",
     .percent = 40,
     .prepare = shrink_window,
-    .states = (const char *const[]){"short_recoveries", "short_recoveries_with_bad_pages", NULL},
+    .states = (const char *const[]){"short_recoveries", "short_recoveries_with_bad_pages", nullptr},
 };

@@ -49,5 +49,5 @@ const struct sim_fault evidence_fault = {
     .weight_min = 1,
     .weight_max = 10,
     .act = act,
-    .states = (const char *const[]){"true_evidence", "false_evidence", "slow_elections", NULL},
+    .states = (const char *const[]){"true_evidence", "false_evidence", "slow_elections", nullptr},
 };

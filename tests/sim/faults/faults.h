@@ -75,7 +75,7 @@ enum sim_period {
 };
 #define SIM_PERIOD_STEPS 20000u
 
-/* Each of the functions may be NULL. */
+/* Each of the functions may be nullptr. */
 struct sim_fault {
     const char *flag;
     const char *help;
@@ -92,7 +92,8 @@ struct sim_fault {
     void (*settle)(struct sim *sim);
     void (*persist)(struct sim *sim);
     void (*verify)(struct sim *sim);
-    const char *const *states; /* Counters of SIM_COVERS that --covered requires; ends with NULL. */
+    const char *const
+        *states; /* Counters of SIM_COVERS that --covered requires; ends with nullptr. */
 };
 
 extern const struct sim_fault crash_fault, power_fault, partition_fault, stall_fault, freeze_fault,

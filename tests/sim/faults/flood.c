@@ -83,5 +83,5 @@ const struct sim_fault flood_fault = {
     .weight_max = 8,
     .begin = begin,
     .act = act,
-    .states = (const char *const[]){"sheddings", "requests_shed", NULL},
+    .states = (const char *const[]){"sheddings", "requests_shed", nullptr},
 };

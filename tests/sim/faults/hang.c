@@ -72,5 +72,5 @@ const struct sim_fault hang_fault = {
     .weight_min = 4,
     .weight_max = 16,
     .act = act,
-    .states = (const char *const[]){"disk_waits", "disk_waits_repeated", "resumptions", NULL},
+    .states = (const char *const[]){"disk_waits", "disk_waits_repeated", "resumptions", nullptr},
 };

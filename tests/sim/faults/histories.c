@@ -232,5 +232,5 @@ const struct sim_fault histories_fault = {
     .help = "at the end, a voter on an older disk begins a second history",
     .percent = 20,
     .needs_three_nodes = true,
-    .states = (const char *const[]){"nodes_diverged", "terms_used_twice", NULL},
+    .states = (const char *const[]){"nodes_diverged", "terms_used_twice", nullptr},
 };

@@ -32,10 +32,10 @@ static void step(struct sim *sim, uint32_t number, uint64_t offset)
     const struct positions *table = &sim->members.positions;
     const struct reader_position reader = position_of(number, offset);
     const struct reader_position *stored = positions_find(table, &reader);
-    if (stored != NULL && !readers_is_marked(table->readers, table->count, stored)) {
+    if (stored != nullptr && !readers_is_marked(table->readers, table->count, stored)) {
         request(sim, WIRE_POSITION_SET, reader_mark(stored, MARK_HOLD));
     }
-    if (stored == NULL || stored->offset < offset) {
+    if (stored == nullptr || stored->offset < offset) {
         request(sim, WIRE_POSITION_SET, reader);
     }
 }
@@ -148,5 +148,5 @@ const struct sim_fault hold_fault = {
     .act = act,
     .settle = settle,
     .states = (const char *const[]){"trims_beside_holds", "archivers_stalled", "archivers_returned",
-                                    NULL},
+                                    nullptr},
 };

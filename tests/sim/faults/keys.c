@@ -160,7 +160,7 @@ static void forge(struct sim *sim, const struct sim_frame *frame)
     } else if (choice == 2) { /* The right channel and any counter, or a plain frame. */
         covers->forged_inventions++;
         uint32_t kept_bytes = draw(2) == 0 ? offsetof(struct prefix_layout, counter) : frame->bytes;
-        fill_random(NULL, bytes + kept_bytes, frame->bytes - kept_bytes);
+        fill_random(nullptr, bytes + kept_bytes, frame->bytes - kept_bytes);
         memcpy(bytes + offsetof(struct prefix_layout, cluster), &(uint64_t){SIM_CLUSTER}, 8);
         if (kept_bytes == frame->bytes) {
             bytes[offsetof(struct prefix_layout, form)] = WIRE_PLAIN;
@@ -194,13 +194,13 @@ static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t fra
     (void)frames_max;
     struct host *host = (struct host *)(void *)nic;
     const struct sim_frame *frame = host->arrived;
-    host->arrived = NULL;
-    if (frame != NULL) {
+    host->arrived = nullptr;
+    if (frame != nullptr) {
         frames[0] = (struct nic_frame){.data = frame->data,
                                        .bytes = frame->bytes,
                                        .from = {link_address(frame->from).ip, frame->from_port}};
     }
-    return frame != NULL;
+    return frame != nullptr;
 }
 
 static void rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
@@ -217,7 +217,7 @@ static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t
     for (uint32_t i = 0; i < count; i++) {
         struct sim_frame *frame =
             link_route(sim, host->endpoint, host == &world.hosts[STRAY_HOST], &sends[i]);
-        if (frame == NULL) {
+        if (frame == nullptr) {
             continue;
         }
         if (frame->to == SIM_UNKNOWN_SENDER) {
@@ -257,7 +257,7 @@ static void wake_worker(void *context)
 
 static void host_close(struct host *host)
 {
-    if (host->layer != NULL) {
+    if (host->layer != nullptr) {
         const struct seal_counters *counters = seal_counters(host->layer);
         struct sim_cover_counters *covers = &world.sim->totals->covers;
         covers->handshakes += counters->hellos_answered;
@@ -265,7 +265,7 @@ static void host_close(struct host *host)
         covers->wrong_tags += counters->rx_wrong_tag;
         covers->held_frames += counters->tx_held;
         (void)seal_unwrap(host->layer);
-        host->layer = NULL;
+        host->layer = nullptr;
     }
 }
 
@@ -276,7 +276,7 @@ void keys_open(struct sim *sim, uint32_t endpoint, bool is_stray)
     host_close(host);
     host->port = (struct nic){.ops = &ops, .frame_bytes_max = FRAME_BYTES_MAX};
     host->endpoint = endpoint;
-    host->arrived = NULL;
+    host->arrived = nullptr;
     host->wake_ns = SIM_NEVER;
     host->sodium = world.sodium;
     host->sodium.has_aes &= draw(8) != 0;
@@ -314,8 +314,8 @@ void keys_open(struct sim *sim, uint32_t endpoint, bool is_stray)
 
 static bool is_running(const struct sim *sim, const struct host *host)
 {
-    if (host->layer == NULL || host == &world.hosts[STRAY_HOST]) {
-        return host->layer != NULL && sim->stray.state == SIM_STRAY_RUNS;
+    if (host->layer == nullptr || host == &world.hosts[STRAY_HOST]) {
+        return host->layer != nullptr && sim->stray.state == SIM_STRAY_RUNS;
     }
     return host->endpoint >= sim->swarm.node_count || sim->nodes[host->endpoint].state == SIM_UP ||
            sim->nodes[host->endpoint].state == SIM_REPAIRING;
@@ -351,7 +351,7 @@ void keys_poll(struct sim *sim, uint32_t target)
 void keys_send(struct sim *sim, const struct sim_frame *frame, struct nic_address to)
 {
     struct host *host = &world.hosts[frame->from_stray ? STRAY_HOST : frame->from];
-    if (host->layer == NULL) { /* A scripted client never restarts. */
+    if (host->layer == nullptr) { /* A scripted client never restarts. */
         keys_open(sim, frame->from, false);
     }
     if (host->keys.own <= OTHER_NODE_KEY && sim_happens(&world.prng, ROTATION_PPM)) {
@@ -362,7 +362,7 @@ void keys_send(struct sim *sim, const struct sim_frame *frame, struct nic_addres
     uint32_t head_bytes = wire_head_bytes((enum wire_kind)link_frame_kind(frame));
     struct nic_send send = {.to = to,
                             .head = frame->data,
-                            .body = frame->bytes > head_bytes ? frame->data + head_bytes : NULL,
+                            .body = frame->bytes > head_bytes ? frame->data + head_bytes : nullptr,
                             .head_bytes = head_bytes,
                             .body_bytes = frame->bytes - head_bytes};
     (void)nic_tx_burst(host->layer, &send, 1);
@@ -406,7 +406,7 @@ void keys_begin(struct sim *sim)
                                           NIC_ROLE_WRITER};
     struct fault fault;
     world.sim = sim;
-    if (world.sodium.library == NULL && crypto_load(&world.sodium, &fault) != 0) {
+    if (world.sodium.library == nullptr && crypto_load(&world.sodium, &fault) != 0) {
         sim_violation(sim, "%s", fault.text);
     }
     for (uint32_t i = 0; i < HOSTS_MAX; i++) {
@@ -417,7 +417,7 @@ void keys_begin(struct sim *sim)
     }
     for (uint32_t i = 0; i < KEY_COUNT; i++) {
         world.keys[i].role = roles[i];
-        fill_random(NULL, world.keys[i].secret, KEY_SECRET_BYTES);
+        fill_random(nullptr, world.keys[i].secret, KEY_SECRET_BYTES);
     }
     world.renew_frames = 256u << draw(6);
     world.renew_ns = (20 + draw(200)) * sim->swarm.election_max_ns;
@@ -439,7 +439,7 @@ static void settle(struct sim *sim)
     (void)sim;
     world.renew_ns = SEAL_RENEW_NS;
     for (uint32_t i = 0; i < HOSTS_MAX; i++) {
-        if (world.hosts[i].layer != NULL) {
+        if (world.hosts[i].layer != nullptr) {
             to_seal(world.hosts[i].layer)->config.renew_ns = SEAL_RENEW_NS;
         }
     }
@@ -449,7 +449,7 @@ static void settle(struct sim *sim)
 static const char *const states[] = {
     "handshakes", "sealed_by_chacha", "held_frames", "keys_rotated", "replays_dropped",
     "wrong_tags", "forged_refusals", "forged_changes", "forged_inventions", "forged_repeats",
-    NULL,
+    nullptr,
 };
 /* clang-format on */
 

@@ -42,7 +42,7 @@ static void watch(struct sim *sim)
 /* clang-format off */
 static const char *const states[] = {
     "large_batches", "large_abandoned", "large_passed", "large_interrupted", "large_fetched",
-    "large_goals", "large_goals_of_old_writers", NULL,
+    "large_goals", "large_goals_of_old_writers", nullptr,
 };
 /* clang-format on */
 

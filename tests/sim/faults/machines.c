@@ -108,7 +108,7 @@ const struct sim_fault freeze_fault = {
     .begin = begin_freezes,
     .act = freeze,
     .watch = wake_sleeper,
-    .states = (const char *const[]){"woke_in_election", NULL},
+    .states = (const char *const[]){"woke_in_election", nullptr},
 };
 
 /* Draw how the nodes pause. Nodes on one host pause together, for any time. Otherwise each node has
@@ -146,5 +146,5 @@ const struct sim_fault quota_fault = {
     .help = "nodes run for only a part of the time, also after the other faults",
     .percent = 10,
     .prepare = draw_quotas,
-    .states = (const char *const[]){"quota_pauses", NULL},
+    .states = (const char *const[]){"quota_pauses", nullptr},
 };

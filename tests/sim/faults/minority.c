@@ -66,7 +66,7 @@ const struct sim_fault minority_fault = {
     .prepare = prepare,
     .act = leave_early,
     .persist = stay_down,
-    .states = (const char *const[]){"kept_down", NULL},
+    .states = (const char *const[]){"kept_down", nullptr},
 };
 
 static void break_link(struct sim *sim, uint32_t from, uint32_t to)
@@ -96,5 +96,5 @@ const struct sim_fault links_fault = {
     .percent = 20,
     .needs_three_nodes = true,
     .persist = break_links,
-    .states = (const char *const[]){"links_kept_broken", NULL},
+    .states = (const char *const[]){"links_kept_broken", nullptr},
 };

@@ -101,7 +101,7 @@ const struct sim_fault storm_fault = {
     .weight_max = 30,
     .prepare = lower_load,
     .act = disturb_nodes,
-    .states = (const char *const[]){"cuts", NULL},
+    .states = (const char *const[]){"cuts", nullptr},
 };
 
 /* A program loses one node, in one direction or both, or it freezes. */

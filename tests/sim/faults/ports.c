@@ -57,5 +57,6 @@ const struct sim_fault ports_fault = {
     .help = "the ports of nodes and programs are full for a while, and refuse frames",
     .percent = 35,
     .prepare = prepare,
-    .states = (const char *const[]){"bursts_refused", "frames_kept", "requests_interrupted", NULL},
+    .states =
+        (const char *const[]){"bursts_refused", "frames_kept", "requests_interrupted", nullptr},
 };

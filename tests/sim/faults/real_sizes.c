@@ -86,7 +86,7 @@ static void watch(struct sim *sim)
 /* clang-format off */
 static const char *const states[] = {
     "largest_batches", "real_rings_wrapped", "pipelines_deep", "pipelines_full", "largest_goals",
-    NULL,
+    nullptr,
 };
 /* clang-format on */
 

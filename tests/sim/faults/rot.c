@@ -352,7 +352,7 @@ static void verify(struct sim *sim)
 /* clang-format off */
 static const char *const states[] = {
     "rot_serving", "scrub_passes", "scrub_bad", "scrub_waited", "repairs", "crash_in_repair",
-    "mend_denials", "mended", "trims", "entries_mended", "unread_damage", NULL,
+    "mend_denials", "mended", "trims", "entries_mended", "unread_damage", nullptr,
 };
 /* clang-format on */
 

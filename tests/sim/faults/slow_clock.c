@@ -62,5 +62,5 @@ const struct sim_fault slow_clock_fault = {
     .weight_max = 10,
     .act = act,
     .watch = watch,
-    .states = (const char *const[]){"clocks_slowed", "reads_of_deposed", NULL},
+    .states = (const char *const[]){"clocks_slowed", "reads_of_deposed", nullptr},
 };

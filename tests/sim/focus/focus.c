@@ -18,13 +18,13 @@ const struct sim_focus *focus_at(uint32_t number)
                                                     focuses_of_members, focuses_of_disks,
                                                     focuses_of_space};
     for (uint32_t i = 0; i < sizeof files / sizeof files[0]; i++) {
-        for (const struct sim_focus *focus = files[i]; focus->name != NULL; focus++) {
+        for (const struct sim_focus *focus = files[i]; focus->name != nullptr; focus++) {
             if (number-- == 0) {
                 return focus;
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const struct sim_focus *first_of(uint64_t focuses)
@@ -37,7 +37,7 @@ static const struct sim_focus *first_of(uint64_t focuses)
 static uint32_t total_weight(void)
 {
     uint32_t total = 0;
-    for (uint32_t i = 0; focus_at(i) != NULL; i++) {
+    for (uint32_t i = 0; focus_at(i) != nullptr; i++) {
         ASSERT(i < 63);
         total += focus_at(i)->weight;
     }
@@ -92,7 +92,7 @@ void focus_watch(struct sim *sim)
 {
     for (uint64_t rest = sim->swarm.focuses; rest != 0; rest &= rest - 1) {
         const struct sim_focus *focus = first_of(rest);
-        if (focus->watch != NULL) {
+        if (focus->watch != nullptr) {
             focus->watch(sim);
         }
     }
@@ -100,9 +100,9 @@ void focus_watch(struct sim *sim)
 
 bool focus_has_goal(const char *state)
 {
-    for (uint32_t i = 0; focus_at(i) != NULL; i++) {
+    for (uint32_t i = 0; focus_at(i) != nullptr; i++) {
         const struct sim_goal *goals = focus_at(i)->goals;
-        for (uint32_t k = 0; k < FOCUS_GOALS_MAX && goals[k].state != NULL; k++) {
+        for (uint32_t k = 0; k < FOCUS_GOALS_MAX && goals[k].state != nullptr; k++) {
             if (strcmp(goals[k].state, state) == 0) {
                 return true;
             }
@@ -117,10 +117,10 @@ void focus_print_help(void)
         "\n%u %% of the seeds draw a focused world, and %u %% of those a second one. Below each\n"
         "world are its states, with the least share of its seeds that must reach them.\n",
         FOCUSED_PERCENT, PAIRED_PERCENT);
-    for (uint32_t i = 0; focus_at(i) != NULL; i++) {
+    for (uint32_t i = 0; focus_at(i) != nullptr; i++) {
         const struct sim_focus *focus = focus_at(i);
         printf("  %-20s%s\n%20s", focus->name, focus->help, "");
-        for (uint32_t k = 0; k < FOCUS_GOALS_MAX && focus->goals[k].state != NULL; k++) {
+        for (uint32_t k = 0; k < FOCUS_GOALS_MAX && focus->goals[k].state != nullptr; k++) {
             printf("  %s %u %%", focus->goals[k].state, focus->goals[k].percent);
         }
         putchar('\n');

@@ -24,7 +24,7 @@ struct sim_focus {
     uint32_t weight; /* How often seeds draw it, relative to the other worlds. */
     uint64_t faults; /* Bit = kind. */
     void (*prepare)(struct sim_swarm *swarm, struct prng *prng);
-    void (*watch)(struct sim *sim); /* After each step while faults occur; may be NULL. */
+    void (*watch)(struct sim *sim); /* After each step while faults occur; may be nullptr. */
     struct sim_goal goals[FOCUS_GOALS_MAX];
 };
 
@@ -33,7 +33,7 @@ extern const struct sim_focus focuses_of_clients[], focuses_of_library[], focuse
     focuses_of_disks[], focuses_of_space[];
 
 /* focus.c. A set of worlds has one bit for each number. */
-/* NULL: there are not so many. */
+/* nullptr: there are not so many. */
 const struct sim_focus *focus_at(uint32_t number);
 /* The worlds of a seed. */
 uint64_t focus_draw(uint64_t seed);

@@ -84,7 +84,7 @@ static double running_share(const struct world *world)
 
 static void limit(struct ideal *ideal, const char *name, double rate)
 {
-    if (ideal->limit == NULL || rate < ideal->records_per_s) {
+    if (ideal->limit == nullptr || rate < ideal->records_per_s) {
         *ideal = (struct ideal){rate, name};
     }
 }

@@ -29,7 +29,7 @@
 struct latency_event {
     const char *name;
     void (*play)(struct sim *sim);            /* It begins when the cluster has a leader. */
-    void (*prepare)(struct sim_swarm *swarm); /* Changes the hardware; may be NULL. */
+    void (*prepare)(struct sim_swarm *swarm); /* Changes the hardware; may be nullptr. */
     void (*draw)(struct sim_swarm *swarm, struct prng *prng); /* The same, by the seed. */
 };
 
@@ -85,14 +85,14 @@ struct application_config {
     uint32_t pending_max;  /* Records without an outcome of a bulk writer; 0: all that fit. */
     uint32_t records_max;  /* Without an outcome; 0: the default. */
     uint64_t timeout_ns;   /* 0: the default. */
-    struct histogram *latency; /* Shared with other applications; NULL: it has its own. */
+    struct histogram *latency; /* Shared with other applications; nullptr: it has its own. */
 };
 
 struct application {
     struct application_config config;
     struct sim *sim;
     struct sim_nic nic;
-    struct thole *client; /* NULL: it has stopped, or is a flood. */
+    struct thole *client; /* nullptr: it has stopped, or is a flood. */
     struct thole_reader *reader;
     uint32_t life; /* Counts its planned polls. Only the last one counts. */
     uint64_t wake_ns;

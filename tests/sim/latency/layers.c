@@ -44,9 +44,9 @@ static void fill_random(void *context, uint8_t *out, uint32_t bytes)
 
 static void free_layer(uint32_t endpoint)
 {
-    if (layers[endpoint] != NULL) {
+    if (layers[endpoint] != nullptr) {
         (void)seal_unwrap(layers[endpoint]);
-        layers[endpoint] = NULL;
+        layers[endpoint] = nullptr;
     }
 }
 
@@ -55,7 +55,7 @@ void layers_open(struct sim *sim, struct sim_nic *nic)
     static const struct seal_keys keys = {.count = 1, .keys = {{"all", NIC_ROLE_NODE, {1}}}};
     static struct sodium sodium;
     struct fault fault = {0};
-    if (sodium.sha256 == NULL && crypto_load(&sodium, &fault) != 0) {
+    if (sodium.sha256 == nullptr && crypto_load(&sodium, &fault) != 0) {
         sim_violation(sim, "%s", fault.text);
     }
     sodium.x25519_base = make_public;

@@ -163,7 +163,7 @@ static void reader_follows_a_follower(struct sim *sim)
 
 static void many_readers_follow(struct sim *sim)
 {
-    struct application *reader = NULL;
+    struct application *reader = nullptr;
     for (uint32_t i = 0; i < TAIL_READERS; i++) {
         reader = start_tail(sim, latency_leader(sim));
     }

@@ -19,7 +19,7 @@ static void prepare_long_log(struct sim_swarm *swarm)
 
 static void enter_site(struct sim *sim, enum site_kind kind)
 {
-    site = site_make(kind, NULL);
+    site = site_make(kind, nullptr);
     world_apply(&site.world, sim);
 }
 
@@ -96,7 +96,7 @@ static void catch_up_beside_bulk(struct sim *sim)
 /* New entries alone use every request that the volume allows. */
 static void catch_up_at_the_cap_of_requests(struct sim *sim)
 {
-    site = site_make(SITE_SMALL_VOLUME, NULL);
+    site = site_make(SITE_SMALL_VOLUME, nullptr);
     site.world.disk_requests_per_s = 1000;
     world_apply(&site.world, sim);
     restart_follower(

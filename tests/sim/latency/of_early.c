@@ -182,7 +182,7 @@ static void overlap_ends_on_a_serial_disk(struct sim *sim)
 
 static void judge_site(struct sim *sim, enum site_kind kind)
 {
-    const struct site site = site_make(kind, sim->seed == 0 ? NULL : &sim->random_mode);
+    const struct site site = site_make(kind, sim->seed == 0 ? nullptr : &sim->random_mode);
     const uint64_t network_ns = site.world.client_trip_ns + site.world.node_trip_ns;
     site_print(&site);
     world_apply(&site.world, sim);

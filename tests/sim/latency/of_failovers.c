@@ -67,8 +67,8 @@ static bool has_committed_after(const struct sim *sim, uint64_t term)
 {
     uint32_t leader = latency_leader(sim);
     const struct raft *raft =
-        leader < sim->swarm.node_count ? replica_raft(sim->nodes[leader].replica) : NULL;
-    return raft != NULL && raft_entry_term(raft, raft_commit_index(raft)) > term;
+        leader < sim->swarm.node_count ? replica_raft(sim->nodes[leader].replica) : nullptr;
+    return raft != nullptr && raft_entry_term(raft, raft_commit_index(raft)) > term;
 }
 
 struct failover {

@@ -49,7 +49,7 @@ static void begin_sample(const struct sim *sim)
 static void enter_site(struct sim *sim)
 {
     const uint32_t number = (uint32_t)(latency_chosen_event() - events);
-    site = site_make(number / LOADS / HAPPENINGS, sim->seed == 0 ? NULL : &sim->random_mode);
+    site = site_make(number / LOADS / HAPPENINGS, sim->seed == 0 ? nullptr : &sim->random_mode);
     load = loads[number % LOADS].share * site_limit_bytes_per_s(&site);
     site_print(&site);
     world_apply(&site.world, sim);
@@ -233,7 +233,7 @@ const struct latency_event *latency_events_of_sites(void)
         {"reordering", reordering}, {"heavy_loss", heavy_loss},
     };
     static char names[EVENTS][64];
-    for (uint32_t i = 0; i < EVENTS && events[i].name == NULL; i++) {
+    for (uint32_t i = 0; i < EVENTS && events[i].name == nullptr; i++) {
         const struct latency_event *happening = &happenings[i / LOADS % HAPPENINGS];
         snprintf(names[i], sizeof names[i], "site_%s_%s_%s", sites[i / LOADS / HAPPENINGS],
                  happening->name, loads[i % LOADS].name);

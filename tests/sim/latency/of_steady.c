@@ -33,7 +33,7 @@ static uint64_t lone_p50_ns(struct sim *sim, const struct site *site, enum thole
 static void play(struct sim *sim)
 {
     const enum site_kind kind = (enum site_kind)(latency_chosen_event() - latency_events_of_steady);
-    const struct site site = site_make(kind, sim->seed == 0 ? NULL : &sim->random_mode);
+    const struct site site = site_make(kind, sim->seed == 0 ? nullptr : &sim->random_mode);
     const uint64_t commit_ns = site_commit_ns(&site);
     const double limit = site_limit_bytes_per_s(&site);
     site_print(&site);

@@ -62,7 +62,7 @@ static void prepare_50_ms(struct sim_swarm *swarm)
 /* The loss of the lock is a violation. */
 static void enter_site(struct sim *sim, enum site_kind kind, uint64_t lease_ns)
 {
-    site = site_make(kind, NULL);
+    site = site_make(kind, nullptr);
     world_apply(&site.world, sim);
     clients.writer = application_start(sim, &(struct application_config){.kind = APPLICATION_WRITER,
                                                                          .record_bytes = 100,

@@ -32,7 +32,7 @@ static const struct figures {
 
 static uint64_t vary(struct prng *prng, double usual)
 {
-    double exponent = prng == NULL ? 0 : (double)prng_below(prng, 2001) / 1000 - 1;
+    double exponent = prng == nullptr ? 0 : (double)prng_below(prng, 2001) / 1000 - 1;
     return (uint64_t)llround(usual * exp2(exponent));
 }
 

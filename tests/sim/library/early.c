@@ -141,7 +141,7 @@ void early_act(struct library *library)
     struct sim *sim = library->sim;
     const struct sim_writing *writing = &library->program->writing;
     library->wants_to_wait |= library->early.is_unreported && library_happens(library, 250000);
-    if (early_outcomes_oldest(writing) == NULL || library_is_misled(library) ||
+    if (early_outcomes_oldest(writing) == nullptr || library_is_misled(library) ||
         library->now_ns < library->early.deaf_until_ns ||
         !library_happens(library, sim->swarm.library.loss_ppm)) {
         return;

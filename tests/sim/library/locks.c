@@ -38,7 +38,7 @@ static bool owns_epoch(const struct library *library)
 {
     const struct thole_session *held = &library->lock.held;
     const struct sim_stream *stream = ledger_session(library->sim, held->id);
-    return stream != NULL && !stream->ended && stream->epoch == held->epoch;
+    return stream != nullptr && !stream->ended && stream->epoch == held->epoch;
 }
 
 /* A full log refuses a renewal. */
@@ -192,7 +192,7 @@ static bool may_contend(const struct library *library)
 
 bool locks_allow_append(const struct library *library)
 {
-    return library->lock.request == NULL && library->lock.plan != LIBRARY_LOCK_LEAVING;
+    return library->lock.request == nullptr && library->lock.plan != LIBRARY_LOCK_LEAVING;
 }
 
 static void begin_request(struct library *library, enum thole_verb verb)
@@ -221,7 +221,7 @@ static void close_request(struct library *library, bool keeps_lock)
         leave(library, LIBRARY_LOCK_UNWANTED);
     }
     thole_request_close(library->lock.request);
-    library->lock.request = NULL;
+    library->lock.request = nullptr;
     locks_check(library);
     library_wake(library->sim);
 }
@@ -230,7 +230,7 @@ void locks_collect(struct library *library)
 {
     struct library_lock *lock = &library->lock;
     struct thole_answer answer = {.size = sizeof answer};
-    if (lock->request == NULL) {
+    if (lock->request == nullptr) {
         return;
     }
     if (lock->plan == LIBRARY_LOCK_WANTED && lock->held.id != 0 &&
@@ -257,7 +257,7 @@ void locks_collect(struct library *library)
 void locks_act(struct library *library)
 {
     const struct library_lock *lock = &library->lock;
-    if (lock->request != NULL) {
+    if (lock->request != nullptr) {
         if (library_draw(library, 16) == 0) {
             close_request(library, false);
         }
@@ -273,7 +273,7 @@ void locks_act_calmly(struct library *library, bool needs_lock)
     const struct library_lock *lock = &library->lock;
     const bool is_holder =
         lock->plan == LIBRARY_LOCK_WANTED && lock->held.id != 0 && !lock->is_lost;
-    if (lock->request != NULL) {
+    if (lock->request != nullptr) {
         if (!needs_lock && lock->plan == LIBRARY_LOCK_WANTED) {
             close_request(library, false);
         }
@@ -316,7 +316,7 @@ void locks_wait(struct library *library)
 {
     const struct library_lock *lock = &library->lock;
     const bool is_releasing = library->client->lock.state == LOCK_RELEASING;
-    if (lock->request != NULL) {
+    if (lock->request != nullptr) {
         return;
     }
     if (lock->plan == LIBRARY_LOCK_LEAVING ||

@@ -102,14 +102,14 @@ static void resume_reader(struct library *library, struct library_reader *reader
 static void close_reader(struct library_reader *reader)
 {
     thole_reader_close(reader->handle);
-    reader->handle = NULL;
+    reader->handle = nullptr;
 }
 
 void readers_open_crowd(struct library *library)
 {
     const struct thole_range tail = {.size = sizeof tail, .from = THOLE_END, .follow = true};
     for (uint32_t i = LIBRARY_READERS_FEW; i < library->reader_count; i++) {
-        if (library->readers[i].handle == NULL) {
+        if (library->readers[i].handle == nullptr) {
             open_reader(library, &library->readers[i], tail);
         }
     }
@@ -130,9 +130,9 @@ void readers_act(struct library *library)
                                                                           : library->reader_count;
     struct library_reader *reader = &library->readers[library_draw(library, count)];
     uint64_t choice = library_draw(library, 8);
-    if (reader->handle == NULL && choice < 2 && library->read_end != 0) {
+    if (reader->handle == nullptr && choice < 2 && library->read_end != 0) {
         resume_reader(library, reader);
-    } else if (reader->handle == NULL) {
+    } else if (reader->handle == nullptr) {
         open_reader(library, reader, draw_range(library));
     } else if (choice < 2) {
         library->sim->totals->covers.library_reads_closed++;
@@ -427,7 +427,7 @@ void readers_wait(struct library *library)
 void readers_collect(struct library *library)
 {
     for (uint32_t i = 0; i < library->reader_count; i++) {
-        if (library->readers[i].handle != NULL && !library->readers[i].is_paused) {
+        if (library->readers[i].handle != nullptr && !library->readers[i].is_paused) {
             collect(library, &library->readers[i]);
         }
     }
@@ -460,7 +460,7 @@ uint32_t readers_waiting(const struct library *library, uint64_t offset)
         bool is_served = node == 0 || (sim_node_keeps_up(sim, node - 1) &&
                                        !members_is_misplaced(sim, node - 1) &&
                                        !stray_node_passes_for(sim, node - 1));
-        count += reader->handle != NULL && reader->has_goal && is_served && !has_all &&
+        count += reader->handle != nullptr && reader->has_goal && is_served && !has_all &&
                  reader->next >= offset && !rot_may_hide(sim, node, reader->next);
     }
     return count;
@@ -472,7 +472,7 @@ uint64_t readers_awaited_bytes(const struct library *library)
     uint64_t largest = 0;
     for (uint32_t i = 0; i < library->reader_count; i++) {
         const struct library_reader *reader = &library->readers[i];
-        bool goes_on = reader->handle != NULL && reader->has_goal && reader->has_bounds;
+        bool goes_on = reader->handle != nullptr && reader->has_goal && reader->has_bounds;
         uint64_t bytes = 0;
         for (uint64_t offset = reader->next; goes_on && offset < sim->offset_end; offset++) {
             bytes += record_body_bytes(record_bytes(sim, sim->offsets[offset].payload));

@@ -36,7 +36,7 @@ void repeats_configure(struct library *library, struct thole_settings *settings)
     settings->repeats = library->repeats.setting;
 }
 
-/* NULL: the log has no session with the program's name. */
+/* nullptr: the log has no session with the program's name. */
 static struct sim_stream *own_stream(const struct library *library)
 {
     struct sim_ledger *ledger = &library->sim->ledger;
@@ -47,7 +47,7 @@ static struct sim_stream *own_stream(const struct library *library)
             return stream;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Only a recovery writes records without a session, as far as the library knows, and it gives the
@@ -60,7 +60,8 @@ static bool may_look_recovered(const struct sim *sim, const struct sim_stream *s
     for (uint32_t i = 0; i < SIM_CLIENTS_MAX; i++) {
         has_plain |= sim->ledger.streams[i].sent_end > 0;
     }
-    const uint64_t lowest_id = stream != NULL ? stream->session : sim->applied_index * PAGE_BYTES;
+    const uint64_t lowest_id =
+        stream != nullptr ? stream->session : sim->applied_index * PAGE_BYTES;
     return has_plain && lowest_id <= SESSION_RECOVERED_MAX;
 }
 
@@ -82,7 +83,8 @@ void repeats_start(struct library *library)
         return;
     }
     /* The program's own number may be beyond a session that has ended since. */
-    const uint64_t next = stream != NULL ? stream->next_sequence : library->program->next_sequence;
+    const uint64_t next =
+        stream != nullptr ? stream->next_sequence : library->program->next_sequence;
     const uint64_t limits[] = {NEAR_RECORDS, NEAR_RECORDS, FAR_RECORDS, 2 * next};
     const uint64_t distance = library_draw(library, limits[library_draw(library, 4)]);
     repeats->first_sequence = next > distance ? next - distance : 1;
@@ -115,11 +117,11 @@ void repeats_prepare(struct library *library, uint32_t count)
     const uint64_t first = library->program->next_payload - SIM_LIBRARY_PAYLOAD;
     const uint64_t sequence =
         repeats->first_sequence + (library->program->writing.accepted - repeats->first_number);
-    struct sim_stream *stream = repeats->first_sequence != 0 ? own_stream(library) : NULL;
+    struct sim_stream *stream = repeats->first_sequence != 0 ? own_stream(library) : nullptr;
     for (uint32_t i = 0; i < count && first + i < sizeof originals / sizeof originals[0]; i++) {
         const struct sim_record *stored =
-            stream != NULL ? ledger_record(library->sim, stream, sequence + i) : NULL;
-        const bool is_known = stored != NULL && stored->outcome != SIM_UNDECIDED &&
+            stream != nullptr ? ledger_record(library->sim, stream, sequence + i) : nullptr;
+        const bool is_known = stored != nullptr && stored->outcome != SIM_UNDECIDED &&
                               (stored->payload & SIM_PAYLOAD_LARGE) == 0;
         originals[first + i] = !is_known ? 0
                                : library_happens(library, repeats->change_ppm)
@@ -130,14 +132,15 @@ void repeats_prepare(struct library *library, uint32_t count)
 
 /* ---- Checks. ---- */
 
-/* What the log has for the number of this record; NULL: the record is no repeat. */
+/* What the log has for the number of this record; nullptr: the record is no repeat. */
 static const struct sim_record *stored_for(struct sim *sim, const struct sim_accepted *record)
 {
-    struct sim_stream *stream = record->session != 0 ? ledger_session(sim, record->session) : NULL;
-    return stream != NULL &&
+    struct sim_stream *stream =
+        record->session != 0 ? ledger_session(sim, record->session) : nullptr;
+    return stream != nullptr &&
                    record->sequence < ledger_register(sim, stream, record->epoch)->next_sequence
                ? ledger_record(sim, stream, record->sequence)
-               : NULL;
+               : nullptr;
 }
 
 static bool
@@ -168,7 +171,7 @@ static bool has_difference(const struct library *library, uint64_t offset)
     for (uint64_t number = writing->reported; number <= last; number++) {
         const struct sim_accepted *record = &writing->records[number % SIM_PENDING_MAX];
         const struct sim_record *stored = stored_for(library->sim, record);
-        if (stored != NULL && differs(library->sim, record, stored) &&
+        if (stored != nullptr && differs(library->sim, record, stored) &&
             offset == (stored->outcome == SIM_APPENDED ? stored->offset : THOLE_NO_OFFSET)) {
             return true;
         }
@@ -176,7 +179,7 @@ static bool has_difference(const struct library *library, uint64_t offset)
     return false;
 }
 
-/* What contradicts the outcome of a repeat; NULL: nothing. */
+/* What contradicts the outcome of a repeat; nullptr: nothing. */
 static const char *find_fault(struct library *library,
                               const struct thole_completion *done,
                               const struct sim_accepted *record,
@@ -188,10 +191,10 @@ static const char *find_fault(struct library *library,
     if (done->outcome == THOLE_UNKNOWN &&
         (done->reason == THOLE_TIMED_OUT || done->reason == THOLE_FENCED ||
          done->reason == THOLE_DIFFERS)) {
-        return done->detail == THOLE_UNCOMPARED ? NULL : "lacks the detail THOLE_UNCOMPARED";
+        return done->detail == THOLE_UNCOMPARED ? nullptr : "lacks the detail THOLE_UNCOMPARED";
     }
     if (done->outcome != THOLE_COMMITTED) {
-        return NULL;
+        return nullptr;
     }
     if (repeats->has_differed) {
         return "follows a difference";
@@ -199,11 +202,11 @@ static const char *find_fault(struct library *library,
     if (done->offset != THOLE_NO_OFFSET && !differs(sim, record, stored)) {
         sim->totals->covers.library_repeats_equal++;
         repeats->unproven_count = 0;
-        return NULL;
+        return nullptr;
     }
     repeats->unproven_count++;
     sim->totals->covers.library_repeats_trimmed++;
-    return may_be_trimmed(sim, stored) ? NULL : "was not compared, although the log has it";
+    return may_be_trimmed(sim, stored) ? nullptr : "was not compared, although the log has it";
 }
 
 void repeats_check_outcome(struct library *library, const struct thole_completion *done)
@@ -213,13 +216,13 @@ void repeats_check_outcome(struct library *library, const struct thole_completio
     const struct sim_writing *writing = &library->program->writing;
     const struct sim_accepted *record = &writing->records[writing->reported % SIM_PENDING_MAX];
     const bool checks = repeats->setting != THOLE_REPEATS_ACCEPT;
-    const struct sim_record *stored = checks ? stored_for(sim, record) : NULL;
-    const char *fault = stored != NULL ? find_fault(library, done, record, stored) : NULL;
+    const struct sim_record *stored = checks ? stored_for(sim, record) : nullptr;
+    const char *fault = stored != nullptr ? find_fault(library, done, record, stored) : nullptr;
     if (writer_state(writing->writer) == WRITER_UNPROVEN && sim->clocks.trimmed_offset == 0) {
         fault = "has stopped the session for a trim that has not happened";
     }
-    const bool is_new =
-        stored == NULL && (done->outcome == THOLE_COMMITTED || done->outcome == THOLE_REPLICATED);
+    const bool is_new = stored == nullptr &&
+                        (done->outcome == THOLE_COMMITTED || done->outcome == THOLE_REPLICATED);
     if (is_new && repeats->unproven_count > 0) {
         fault = "is new, and follows a trimmed one without a match";
     }
@@ -233,7 +236,7 @@ void repeats_check_outcome(struct library *library, const struct thole_completio
         repeats->has_differed = true;
         repeats->differing_offset = done->detail;
     }
-    if (fault != NULL) {
+    if (fault != nullptr) {
         sim_violation(sim, "the library's repeat of record %" PRIu64 " is %s, but it %s",
                       done->sequence, thole_outcome_name(done->outcome), fault);
     }

@@ -56,7 +56,7 @@ void time_check_polled(struct sim *sim, uint32_t number)
     }
 }
 
-/* NULL: its leader has stepped down in the same poll. */
+/* nullptr: its leader has stepped down in the same poll. */
 static const struct sim_creation *creation_of(const struct sim *sim, uint64_t index)
 {
     uint64_t term = sim->committed[index].term;
@@ -66,7 +66,7 @@ static const struct sim_creation *creation_of(const struct sim *sim, uint64_t in
             return creation;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A node carries each reading forward with its monotonic clock, which may be off by a tenth. A
@@ -113,7 +113,7 @@ static void expiry_check(struct sim *sim, const uint8_t *entry, uint64_t trimmed
 {
     uint64_t index = sim->clocks.record_indexes[start_of_trim(entry).last.index];
     const struct sim_creation *last = creation_of(sim, index);
-    if (last == NULL) {
+    if (last == nullptr) {
         return;
     }
     uint64_t age_ns = sim->swarm.retention_age_ns;
@@ -154,7 +154,7 @@ void time_check_entry(struct sim *sim, const uint8_t *entry)
         sim_violation(sim, "the records of entry %lu have no time", header->index);
     }
     const struct sim_creation *creation = creation_of(sim, header->index);
-    if (creation == NULL) {
+    if (creation == nullptr) {
         return;
     }
     sim->totals->covers.times_stood += header->record_count > 0 && header->time_ns == before_ns;

@@ -66,7 +66,7 @@ void writers_end(struct writers *f)
 {
     session_model_close(f->model);
     for (uint32_t i = 0; i < 2; i++) {
-        if (f->authors[i].writer != NULL) {
+        if (f->authors[i].writer != nullptr) {
             mem_close(&f->authors[i].mem);
         }
     }
@@ -118,7 +118,7 @@ void writers_step(struct writers *f)
     f->now_ns += WRITERS_STEP_NS;
     for (uint32_t i = 0; i < 2; i++) {
         struct author *author = &f->authors[i];
-        if (author->writer != NULL) {
+        if (author->writer != nullptr) {
             (void)writer_poll(author->writer, f->now_ns, record_outcome, author);
             assert_true(writer_is_stopped(author->writer) || writer_pending(author->writer) == 0 ||
                         writer_deadline_ns(author->writer) < UINT64_MAX);
@@ -155,7 +155,7 @@ void writers_check_outcomes(struct writers *f, uint32_t number)
             continue;
         }
         entry->payload[entry->bytes] = '\0';
-        uint64_t record = strtoull((const char *)entry->payload + strlen(mine), NULL, 10);
+        uint64_t record = strtoull((const char *)entry->payload + strlen(mine), nullptr, 10);
         assert_true(record >= expected);
         assert_true(record < author->accepted);
         uint8_t text[WRITERS_TEXT_BYTES + 90];

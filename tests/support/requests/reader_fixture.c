@@ -98,7 +98,7 @@ void add_beyond_memory(struct fixture *f)
     for (uint32_t i = 0; i < 20; i++) {
         append_entry(f, PER_ENTRY, 100);
     }
-    while (log_bytes(&f->log, 10) != NULL) {
+    while (log_bytes(&f->log, 10) != nullptr) {
         append_entry(f, 1, LARGE);
     }
 }
@@ -168,7 +168,7 @@ uint32_t complete_reads(struct fixture *f)
     uint32_t numbers[READS_IN_FLIGHT_MAX];
     uint32_t count = 0;
     struct read_io *io;
-    while ((io = read_cache_wanted(&f->reader.cache, &f->context)) != NULL) {
+    while ((io = read_cache_wanted(&f->reader.cache, &f->context)) != nullptr) {
         assert_true(count < READS_IN_FLIGHT_MAX);
         assert_true(io->position >= f->context.start.position);
         assert_true(io->position + io->bytes <= replica_context_settled_position(&f->context));
@@ -215,7 +215,7 @@ void drop_index(struct fixture *f)
 {
     memset(f->log.strides, 0, f->log.stride_count * sizeof f->log.strides[0]);
     while (f->log.known_index <= f->log.last.index &&
-           log_bytes(&f->log, f->log.known_index) == NULL) {
+           log_bytes(&f->log, f->log.known_index) == nullptr) {
         f->log.known_index++;
     }
 }

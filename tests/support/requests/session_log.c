@@ -13,7 +13,7 @@ int session_log_setup(void **state)
     int result = mem_open_huge(&f->mem, sessions_memory_bytes() + PAGE_BYTES);
     assert_int_equal(result, 0);
     sessions_init(&f->sessions, &f->mem);
-    assert_true(sessions_begin(&f->sessions, NULL, 0));
+    assert_true(sessions_begin(&f->sessions, nullptr, 0));
     f->builder.position = PAGE_BYTES;
     *state = f;
     return 0;
@@ -90,9 +90,9 @@ void entry_end(struct session_log *f)
     struct entry_builder *m = &f->builder;
     entry_seal(m->entry, &m->header);
     assert_null(entry_check(m->entry, CLUSTER));
-    assert_null(sessions_check(m->entry, NULL));
+    assert_null(sessions_check(m->entry, nullptr));
     m->position += (uint64_t)entry_pages(m->header.body_bytes) * PAGE_BYTES;
-    sessions_append(&f->sessions, m->entry, NULL);
+    sessions_append(&f->sessions, m->entry, nullptr);
 }
 
 uint64_t append_registration(struct session_log *f, const char *name, uint64_t owner)

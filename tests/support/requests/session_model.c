@@ -20,7 +20,7 @@ static void begin_term(struct session_model *model)
 struct session_model *session_model_open(uint64_t seed)
 {
     struct session_model *model = calloc(1, sizeof *model);
-    ASSERT(model != NULL);
+    ASSERT(model != nullptr);
     model_nodes_open(&model->nodes, seed);
     const int result = mem_open_untouched(&model->mem, staging_memory_bytes());
     ASSERT(result == 0);
@@ -54,7 +54,7 @@ static struct model_session *session_by_id(struct session_model *model, uint64_t
             return &model->sessions[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct model_session *
@@ -68,7 +68,7 @@ session_by_name(struct session_model *model, const struct wire_open *open, uint6
             return session;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct model_session *session_make(struct session_model *model,
@@ -78,9 +78,9 @@ static struct model_session *session_make(struct session_model *model,
     struct model_session *session = &model->sessions[model->session_count++];
     uint32_t *places = session->places;
     *session = (struct model_session){.id = entry->session, .next = 1, .places = places};
-    if (places == NULL) {
+    if (places == nullptr) {
         session->places = calloc(SESSION_MODEL_LOG, sizeof *places);
-        ASSERT(session->places != NULL);
+        ASSERT(session->places != nullptr);
     }
     memcpy(session->name, entry->name, entry->name_bytes);
     session->name_bytes = entry->name_bytes;
@@ -94,14 +94,14 @@ static void apply(struct session_model *model, uint32_t place)
     switch (entry->kind) {
     case RECORD_APPEND:
         model->next_offset++;
-        if (session == NULL) {
+        if (session == nullptr) {
             return;
         }
         break;
     case RECORD_REFUSED:
         break;
     case RECORD_REGISTER:
-        session = session == NULL ? session_make(model, entry) : session;
+        session = session == nullptr ? session_make(model, entry) : session;
         session->owner = entry->owner;
         session->epoch = entry->epoch;
         return;
@@ -110,7 +110,7 @@ static void apply(struct session_model *model, uint32_t place)
         session->gone = true;
         return;
     }
-    ASSERT(session != NULL);
+    ASSERT(session != nullptr);
     ASSERT(entry->sequence == session->next);
     session->places[session->next++] = place;
 }
@@ -157,7 +157,7 @@ const struct model_entry *session_model_record(const struct session_model *model
             return &model->log[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- Answers. ---- */
@@ -255,21 +255,21 @@ static void receive_open(struct session_model *model, const struct model_request
         return;
     }
     struct model_session *session = session_by_name(model, open, owner);
-    uint32_t epoch = session == NULL ? 0 : session->epoch;
-    if ((session == NULL || session->owner != owner) && open->epoch != epoch) {
+    uint32_t epoch = session == nullptr ? 0 : session->epoch;
+    if ((session == nullptr || session->owner != owner) && open->epoch != epoch) {
         reply->status = WIRE_FENCED;
         reply->epoch = epoch;
         queue_answer(model, &answer, model->log_count);
         return;
     }
-    if (session == NULL || session->owner != owner) {
-        bool is_new = session == NULL && open->name_bytes > 0;
+    if (session == nullptr || session->owner != owner) {
+        bool is_new = session == nullptr && open->name_bytes > 0;
         if (model->full || (is_new && name_count(model) >= model->names_max)) {
             reply->status = WIRE_FULL;
             queue_answer(model, &answer, 0);
             return;
         }
-        uint64_t id = session == NULL ? FIRST_SESSION + model->log_count : session->id;
+        uint64_t id = session == nullptr ? FIRST_SESSION + model->log_count : session->id;
         struct model_entry *entry = push(model, RECORD_REGISTER);
         entry->session = id;
         entry->owner = owner;
@@ -354,7 +354,7 @@ static void append_record(struct session_model *model,
     entry->bytes = header->bytes;
     if (entry->kind == RECORD_APPEND) {
         entry->payload = malloc(header->bytes + 1);
-        ASSERT(entry->payload != NULL);
+        ASSERT(entry->payload != nullptr);
         memcpy(entry->payload, payload, header->bytes);
     }
     apply(model, model->log_count - 1);

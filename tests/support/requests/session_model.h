@@ -98,7 +98,7 @@ void session_model_format(struct session_model *model);
 void session_model_expire(struct session_model *model, uint64_t session);
 void session_model_append(struct session_model *model);
 
-/* The appended record with this offset, or NULL. */
+/* The appended record with this offset, or nullptr. */
 const struct model_entry *session_model_record(const struct session_model *model, uint64_t offset);
 
 #endif

@@ -156,7 +156,7 @@ int disk_model_open(struct disk_model *model, uint64_t bytes)
 {
     uint64_t memory_bytes = disk_model_memory_bytes(bytes);
     uint8_t *memory = aligned_alloc(PAGE_BYTES, memory_bytes);
-    if (memory == NULL) {
+    if (memory == nullptr) {
         return -ENOMEM;
     }
     memset(memory, 0, memory_bytes);
@@ -173,7 +173,7 @@ void disk_model_restore(struct disk_model *model, const uint8_t *content)
 {
     for (uint32_t i = 0; i < model->touched_count; i++) {
         uint64_t at = (uint64_t)model->touched[i] * PAGE_BYTES;
-        if (content != NULL) {
+        if (content != nullptr) {
             memcpy(model->image + at, content + at, PAGE_BYTES);
         } else {
             memset(model->image + at, 0, PAGE_BYTES);
@@ -192,7 +192,7 @@ void disk_model_restore(struct disk_model *model, const uint8_t *content)
 
 void disk_model_reset(struct disk_model *model)
 {
-    disk_model_restore(model, NULL);
+    disk_model_restore(model, nullptr);
 }
 
 void disk_model_complete(struct disk_model *model,

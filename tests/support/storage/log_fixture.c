@@ -23,7 +23,7 @@ void log_open_disk_of(struct log_fixture *log, uint64_t disk_bytes)
     result = mem_open_huge(&log->mem, wal_memory_bytes());
     ASSERT(result == 0);
     log->bytes = aligned_alloc(PAGE_BYTES, (size_t)LOG_ENTRIES_MAX * ENTRY_BYTES_MAX);
-    ASSERT(log->bytes != NULL);
+    ASSERT(log->bytes != nullptr);
     const struct format_config config = {
         .cluster = LOG_CLUSTER,
         .store = LOG_STORE,
@@ -54,7 +54,7 @@ int log_open(struct log_fixture *log, struct recovery *found, struct fault *faul
     const struct wal_config config = {
         .cluster = LOG_CLUSTER, .node = LOG_NODE, .disk = &log->model.disk};
     log->wal = wal_create(&log->mem, &config);
-    int result = wal_open(log->wal, WAL_WHOLE, NULL, found, fault);
+    int result = wal_open(log->wal, WAL_WHOLE, nullptr, found, fault);
     log->last = found->last;
     log->position = found->end_position;
     return result;

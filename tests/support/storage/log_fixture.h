@@ -24,7 +24,7 @@
 #define LOG_DISK_BYTES    (2u * 1024 * 1024 + LOG_RING_BYTES)
 
 /* One test in a program's list. The program's fixture_open() prepares its log. */
-#define LOG_TEST(test) ((struct CMUnitTest){#test, test, fixture_open, log_teardown, NULL})
+#define LOG_TEST(test) ((struct CMUnitTest){#test, test, fixture_open, log_teardown, nullptr})
 
 struct log_fixture {
     struct disk_model model;

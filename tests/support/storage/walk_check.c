@@ -10,16 +10,16 @@ static const char *check_item(const struct recovery *found, const struct walk_it
         return "damage in a whole log";
     }
     if (walk_is_sound(item) == item->damage) {
-        return item->damage ? "a sound entry is damage" : NULL;
+        return item->damage ? "a sound entry is damage" : nullptr;
     }
     if (item->position == found->end_position && item->position < found->durable_position &&
         !item->damage) {
         return "what is missing at the prefix's end is no damage";
     }
-    if (walk_is_entry(item) && item->entry == NULL) {
+    if (walk_is_entry(item) && item->entry == nullptr) {
         return "an entry without its bytes";
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *walk_check(struct disk *disk, const struct recovery *found, uint8_t *buffer)
@@ -34,7 +34,7 @@ const char *walk_check(struct disk *disk, const struct recovery *found, uint8_t 
     walk_init(&walk, disk, found, buffer);
     while (walk_next(&walk, &item)) {
         const char *wrong = check_item(found, &item);
-        if (wrong != NULL) {
+        if (wrong != nullptr) {
             return wrong;
         }
         if (item.position != at || item.bytes == 0) {
@@ -59,5 +59,5 @@ const char *walk_check(struct disk *disk, const struct recovery *found, uint8_t 
     if (bad_pages != found->bad_pages) {
         return "another number of bad pages than recovery's";
     }
-    return found->kind == RECOVER_SUSPECT && damage == 0 ? "a suspect log without damage" : NULL;
+    return found->kind == RECOVER_SUSPECT && damage == 0 ? "a suspect log without damage" : nullptr;
 }

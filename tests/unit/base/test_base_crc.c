@@ -28,7 +28,7 @@ static void crc_of_the_check_string_matches_the_standard(void **state)
 static void crc_of_no_bytes_is_the_seed(void **state)
 {
     (void)state;
-    assert_int_equal(crc32c(0, NULL, 0), 0);
+    assert_int_equal(crc32c(0, nullptr, 0), 0);
     assert_int_equal(crc32c(0x12345678, "", 0), 0x12345678);
 }
 
@@ -87,5 +87,5 @@ int main(void)
         cmocka_unit_test(crc_of_two_parts_equals_that_of_the_whole),
         cmocka_unit_test(crc_of_zeros_matches_a_bitwise_one_at_every_length),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

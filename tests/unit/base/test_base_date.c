@@ -14,8 +14,8 @@ static void assert_gives(const char *text, const char *expected)
     uint64_t time_ns = 0;
     assert_int_equal(setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1), 0);
     const char *result = date_parse(text, NOW_NS, &time_ns);
-    result = result != NULL ? result : date_format(time_ns, formatted);
-    if (strstr(result, expected) == NULL) {
+    result = result != nullptr ? result : date_format(time_ns, formatted);
+    if (strstr(result, expected) == nullptr) {
         fail_msg("`%s` gives `%s` instead of `%s`", text, result, expected);
     }
 }
@@ -105,5 +105,5 @@ int main(void)
         cmocka_unit_test(usual_forms_are_accepted),
         cmocka_unit_test(other_texts_are_refused_with_their_cause),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -274,5 +274,5 @@ int main(void)
         cmocka_unit_test(sealing_an_invalid_header_asserts),
         cmocka_unit_test(every_flipped_bit_of_a_node_header_is_detected),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -58,9 +58,9 @@ static void entry_without_padding_is_validated_and_padded(void **state)
     for (uint32_t bytes = 0; bytes < 3 * PAGE_BYTES; bytes += 8) {
         entry_make(1, bytes);
         uint32_t used_bytes = copy_without_padding();
-        assert_string_equal(entry_check_and_pad(copy, used_bytes + 8, CLUSTER, NULL),
+        assert_string_equal(entry_check_and_pad(copy, used_bytes + 8, CLUSTER, nullptr),
                             "entry length wrong");
-        assert_null(entry_check_and_pad(copy, used_bytes, CLUSTER, NULL));
+        assert_null(entry_check_and_pad(copy, used_bytes, CLUSTER, nullptr));
         assert_memory_equal(copy, entry, entry_header_of(entry)->pages * PAGE_BYTES);
     }
 }
@@ -74,7 +74,8 @@ static void flipped_bit_of_an_entry_without_padding_is_detected(void **state)
         uint32_t used_bytes = copy_without_padding();
         bool is_padding = at >= used_bytes && at < 2 * PAGE_BYTES - PAGE_MARK_BYTES;
         copy[at] ^= (uint8_t)(1u << at % 8);
-        assert_int_equal(entry_check_and_pad(copy, used_bytes, CLUSTER, NULL) == NULL, is_padding);
+        assert_int_equal(entry_check_and_pad(copy, used_bytes, CLUSTER, nullptr) == nullptr,
+                         is_padding);
     }
 }
 
@@ -318,7 +319,7 @@ static void arbitrary_bytes_are_validated_without_a_crash(void **state)
         memcpy(entry + NODE_HEADER_BYTES, &magic, sizeof magic);
         crcs_recompute(entry, 3);
         const char *wrong = entry_check(entry, CLUSTER);
-        if (wrong == NULL) {
+        if (wrong == nullptr) {
             uint32_t cursor = 0;
             uint32_t offset = 0;
             struct record_header record;
@@ -397,5 +398,5 @@ int main(void)
         cmocka_unit_test(session_records_of_an_entry_are_limited),
         cmocka_unit_test(other_kinds_of_entries_have_no_records),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

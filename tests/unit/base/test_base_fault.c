@@ -101,5 +101,5 @@ int main(void)
         cmocka_unit_test(invalid_fault_code_asserts),
         cmocka_unit_test(counter_list_defines_fields_and_names_in_the_same_order),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -203,5 +203,5 @@ int main(void)
         cmocka_unit_test(hgrm_output_matches_hdrhistogram),
         cmocka_unit_test(percentile_out_of_range_asserts),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -126,5 +126,5 @@ int main(void)
         cmocka_unit_test(number_of_allocations_is_limited),
         cmocka_unit_test(print_lists_every_allocation_and_the_sum),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

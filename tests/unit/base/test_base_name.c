@@ -88,5 +88,5 @@ int main(void)
         cmocka_unit_test(name_with_a_hyphen_is_no_flag),
         cmocka_unit_test(word_that_does_not_fit_is_left_out_whole),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

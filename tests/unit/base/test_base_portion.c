@@ -163,5 +163,5 @@ int main(void)
         cmocka_unit_test(wrong_byte_in_the_head_of_a_portion_is_refused),
         cmocka_unit_test(scan_forgets_an_abandoned_batch_and_reports_a_missing_portion),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -148,5 +148,5 @@ int main(void)
         cmocka_unit_test(first_number_reveals_the_seed),
         cmocka_unit_test(empty_ranges_assert),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

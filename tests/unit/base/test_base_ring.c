@@ -85,7 +85,7 @@ static void *produce(void *argument)
             sched_yield();
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void elements_pass_between_threads_once_and_intact(void **state)
@@ -94,7 +94,7 @@ static void elements_pass_between_threads_once_and_intact(void **state)
     struct ring ring;
     ring_make(&ring);
     pthread_t producer;
-    assert_int_equal(pthread_create(&producer, NULL, produce, &ring), 0);
+    assert_int_equal(pthread_create(&producer, nullptr, produce, &ring), 0);
     uint64_t wrong = 0;
     for (uint64_t i = 0; i < THREAD_COUNT;) {
         struct element element;
@@ -107,7 +107,7 @@ static void elements_pass_between_threads_once_and_intact(void **state)
         wrong += element.filler != element.number * 3;
         i++;
     }
-    assert_int_equal(pthread_join(producer, NULL), 0);
+    assert_int_equal(pthread_join(producer, nullptr), 0);
     assert_true(wrong == 0);
     struct element element;
     assert_false(ring_pop(&ring, &element));
@@ -132,5 +132,5 @@ int main(void)
         cmocka_unit_test(elements_pass_between_threads_once_and_intact),
         cmocka_unit_test(capacity_must_be_a_power_of_two),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

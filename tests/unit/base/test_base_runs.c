@@ -67,7 +67,7 @@ static void runs_cover_all_records_and_are_as_long_as_possible(void **state)
     (void)state;
     for (uint32_t seed = 1; seed <= SEEDS; seed++) {
         make_entry(seed);
-        if (!runs_match_records(&runs) || !runs_match_records(NULL)) {
+        if (!runs_match_records(&runs) || !runs_match_records(nullptr)) {
             fail_msg("seed %u", seed);
         }
     }
@@ -95,5 +95,5 @@ int main(void)
         cmocka_unit_test(runs_cover_all_records_and_are_as_long_as_possible),
         cmocka_unit_test(list_has_room_for_an_entry_of_empty_records_that_form_no_run),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -310,5 +310,5 @@ int main(void)
         cmocka_unit_test(formatted_values_have_three_digits_or_are_exact),
         cmocka_unit_test(exact_format_is_parsed_back_to_the_same_value),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

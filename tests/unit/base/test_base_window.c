@@ -395,5 +395,5 @@ int main(void)
         cmocka_unit_test(late_frames_do_not_add_up_to_heavy_loss),
         cmocka_unit_test(reordering_window_follows_the_latest_frames_within_a_round_trip),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

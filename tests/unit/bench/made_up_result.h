@@ -72,15 +72,15 @@ static uint32_t reasons(void)
 /* Judge the result, and check that its report has all of `words`, and not `absent`. */
 static void assert_report(const char *const *words, const char *absent)
 {
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
     FILE *out = open_memstream(&text, &bytes);
     assert_non_null(out);
     int code = reasons() == 0 ? 0 : FAULT_FAILED;
     assert_int_equal(result_print_report(&result, out, false), code);
     fclose(out);
-    for (; *words != NULL; words++) {
-        if (strstr(text, *words) == NULL) {
+    for (; *words != nullptr; words++) {
+        if (strstr(text, *words) == nullptr) {
             fail_msg("no `%s` in\n%s", *words, text);
         }
     }

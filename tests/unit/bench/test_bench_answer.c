@@ -27,7 +27,7 @@ static struct sweep_run *add_run(uint64_t per_s, const struct measurement *miss)
     assert_true(sweep.run_count < RUNS_MAX);
     struct sweep_run *run = &runs[sweep.run_count++];
     *run = (struct sweep_run){.point.values[AXIS_RATE] = per_s};
-    run->measurement = miss != NULL ? *miss : (struct measurement){.figures = {(double)per_s}};
+    run->measurement = miss != nullptr ? *miss : (struct measurement){.figures = {(double)per_s}};
     run->is_met = objective_is_met(&plan.objective, &run->measurement, run->why);
     return run;
 }
@@ -35,12 +35,12 @@ static struct sweep_run *add_run(uint64_t per_s, const struct measurement *miss)
 static struct answer search_up_to(uint64_t max_per_s, const struct measurement *miss)
 {
     struct search *search = &sweep.searches[0];
-    (void)reset(NULL);
+    (void)reset(nullptr);
     plan.searches = true;
     search->config = (struct search_config){100, 10000, max_per_s, 0.05, 1};
     for (uint64_t per_s = search_next(search); per_s != 0; per_s = search_next(search)) {
         assert_true(sweep.run_count == 0 || answer_of(&sweep, 0).limit == ANSWER_INCOMPLETE);
-        bool is_met = add_run(per_s, per_s > CAPACITY_PER_S ? miss : NULL)->is_met;
+        bool is_met = add_run(per_s, per_s > CAPACITY_PER_S ? miss : nullptr)->is_met;
         search_record(search,
                       is_met             ? SEARCH_MET
                       : miss->is_starved ? SEARCH_STARVED
@@ -53,7 +53,7 @@ static struct answer search_up_to(uint64_t max_per_s, const struct measurement *
 static bool says(const char *words)
 {
     json_t *answers = answers_json(&sweep);
-    bool found = strstr(input_text(json_array_get(answers, 0), "text", ""), words) != NULL;
+    bool found = strstr(input_text(json_array_get(answers, 0), "text", ""), words) != nullptr;
     json_decref(answers);
     return found;
 }
@@ -106,10 +106,10 @@ static void rate_of_a_list_needs_most_of_its_runs_and_is_no_closed_loop(void **s
     plan.lists[AXIS_RATE] = (struct plan_list){4, {UNITS_RATE_MAX, 3000, 1000, 2000}, 0};
     plan.point_count = 4;
     for (uint32_t round = 0; round < 3; round++) {
-        (void)add_run(UNITS_RATE_MAX, NULL);
+        (void)add_run(UNITS_RATE_MAX, nullptr);
         (void)add_run(3000, &overloaded);
-        add_run(1000, NULL)->measurement.figures[FIGURE_P50] = (round + 1) % 3;
-        (void)add_run(2000, round == 0 ? NULL : &overloaded);
+        add_run(1000, nullptr)->measurement.figures[FIGURE_P50] = (round + 1) % 3;
+        (void)add_run(2000, round == 0 ? nullptr : &overloaded);
     }
     struct answer answer = answer_of(&sweep, 0);
     assert_ptr_equal(answer.kept, &runs[2]);
@@ -124,5 +124,5 @@ int main(void)
         cmocka_unit_test(rate_that_passes_above_the_capacity_is_not_called_overloaded),
         cmocka_unit_test_setup(rate_of_a_list_needs_most_of_its_runs_and_is_no_closed_loop, reset),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

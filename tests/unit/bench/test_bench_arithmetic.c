@@ -115,16 +115,16 @@ static uint64_t advance_clock(void *context, uint64_t now_ns, uint32_t work, uin
 static int close_load(void **state)
 {
     (void)state;
-    if (mem.base != NULL) {
+    if (mem.base != nullptr) {
         mem_close(&mem);
     }
-    mem.base = NULL;
+    mem.base = nullptr;
     return 0;
 }
 
 static void open_load(struct load_config config)
 {
-    close_load(NULL);
+    close_load(nullptr);
     config.duration_ns = 0; /* Intervals take most of the memory, and have tests of their own. */
     assert_int_equal(mem_open(&mem, load_memory_bytes(&config)), 0);
     load_init(&load, &mem, &config);
@@ -169,7 +169,7 @@ static uint32_t list_schedule(struct load_config config)
     config.outstanding_max = RECORDS_MAX;
     open_load(config);
     load_begin(&load, BEGIN_NS, config.duration_ns);
-    uint32_t count = load_step(&load, BEGIN_NS + config.duration_ns, note_due, NULL);
+    uint32_t count = load_step(&load, BEGIN_NS + config.duration_ns, note_due, nullptr);
     assert_int_equal(count, (uint64_t)ceil(config.rate_per_s * (double)config.duration_ns / 1e9));
     for (uint32_t i = 0; i < count && config.uniform; i++) {
         assert_true(fabs((double)(due_ns[i] - BEGIN_NS) - i * 1e9 / config.rate_per_s) < 2);
@@ -450,5 +450,5 @@ int main(void)
         cmocka_unit_test(busy_thread_of_the_generator_is_not_the_capacity_of_the_system),
         cmocka_unit_test(search_finds_the_window_although_service_times_vary),
     };
-    return cmocka_run_group_tests(tests, NULL, close_load);
+    return cmocka_run_group_tests(tests, nullptr, close_load);
 }

@@ -26,7 +26,7 @@ static void time_between_spans_is_not_counted(void **state)
     struct cost_meter meter;
     pid_t servers[] = {getpid(), getpid(), getpid()};
     uint64_t begin_ns = own_cpu_ns();
-    cost_meter_init(&meter, servers, 3, NULL);
+    cost_meter_init(&meter, servers, 3, nullptr);
     for (uint32_t i = 0; i < 2; i++) {
         cost_meter_resume(&meter);
         work();
@@ -52,9 +52,9 @@ static void server_that_ends_makes_its_sums_unknown(void **state)
     if (servers[1] == 0) {
         _exit(0);
     }
-    cost_meter_init(&meter, servers, 2, NULL);
+    cost_meter_init(&meter, servers, 2, nullptr);
     cost_meter_resume(&meter);
-    assert_int_equal(waitpid(servers[1], NULL, 0), servers[1]);
+    assert_int_equal(waitpid(servers[1], nullptr, 0), servers[1]);
     cost_meter_stop(&meter);
     struct result_cost cost = cost_meter_result(&meter, 0);
     assert_true(cost.leader_cpu_ns.known);
@@ -81,5 +81,5 @@ int main(void)
         cmocka_unit_test(server_that_ends_makes_its_sums_unknown),
         cmocka_unit_test(count_that_falls_stays_unknown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

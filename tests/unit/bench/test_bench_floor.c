@@ -31,5 +31,5 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(payload_fits_a_huge_page_wherever_the_memory_begins),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

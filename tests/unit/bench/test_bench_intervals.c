@@ -37,7 +37,7 @@ static int close_load(void **state)
 
 static void send_at(uint64_t now_ns)
 {
-    assert_int_equal(load_step(&load, now_ns, send_nowhere, NULL), 1);
+    assert_int_equal(load_step(&load, now_ns, send_nowhere, nullptr), 1);
 }
 
 static void answer_at(uint64_t now_ns)
@@ -174,7 +174,7 @@ static void falling_latency_shows_a_short_warm_up_but_noise_and_stalls_do_not(vo
     static struct result result;
     load_result(&load, &result);
     result_judge_latencies(&result);
-    assert_true(result.warmup_too_short && strstr(result.latency_why, "--warmup") != NULL);
+    assert_true(result.warmup_too_short && strstr(result.latency_why, "--warmup") != nullptr);
     intervals_add_pause(&load.intervals, 0, 400 * NS_PER_MS, 1);
     assert_true(warmup_find_fall(&load.intervals).percentile == 0);
 }
@@ -198,5 +198,5 @@ int main(void)
             falling_latency_shows_a_short_warm_up_but_noise_and_stalls_do_not, open_load,
             close_load),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -19,11 +19,11 @@ static void begin_log(void)
 {
     struct verify_config config = {
         .node_count = 1, .payload_seed = 7, .record_bytes = RECORD_BYTES};
-    if (mem.base != NULL) {
+    if (mem.base != nullptr) {
         mem_close(&mem);
     }
     assert_int_equal(mem_open(&mem, verify_memory_bytes(&config)), 0);
-    verify_init(&checked, &mem, &config, NULL);
+    verify_init(&checked, &mem, &config, nullptr);
 }
 
 /* Acknowledge records at these times. Each has its number as its offset. */
@@ -262,5 +262,5 @@ int main(void)
         cmocka_unit_test_setup(the_timeline_has_the_whole_outage_and_every_record_with_any_step,
                                with_four_records),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

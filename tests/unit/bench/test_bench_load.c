@@ -99,7 +99,7 @@ static void record_without_an_answer_holds_up_no_other_one(void **state)
     }
     assert_int_equal(load_oldest(&load)->sequence, 3);
     for (uint64_t i = 0; i < 1010; i++) {
-        assert_int_equal(load_find(&load, i) != NULL, i % 200 == 3 && i < 1000);
+        assert_int_equal(load_find(&load, i) != nullptr, i % 200 == 3 && i < 1000);
     }
     load_answered(&load, 403, 1, WIRE_OK, 1000 * NS_PER_MS);
     assert_int_equal(load.response->max, 597 * NS_PER_MS);
@@ -133,7 +133,7 @@ static void bursts_are_due_together_and_keep_the_rate(void **state)
         assert_int_equal(load_find(&load, 79)->due_ns, 40 * NS_PER_MS);
         assert_int_equal(load_step(&load, 80 * NS_PER_MS, count_send, &sent), whole ? 40 : 20);
         assert_int_equal(load_deadline_ns(&load), UINT64_MAX);
-        (void)close_load(NULL);
+        (void)close_load(nullptr);
     }
 }
 
@@ -151,7 +151,7 @@ static bool backlog_of_bursts_grows(uint32_t burst, uint64_t service_ns)
         (void)load_step(&load, now_ns, count_send, &sent);
     }
     bool grows = backlog_grows(&load.backlog, 10000);
-    (void)close_load(NULL);
+    (void)close_load(nullptr);
     return grows;
 }
 
@@ -295,7 +295,7 @@ static void closed_loop_counts_answers_to_any_ranges_exactly(void **state)
         uint32_t count = (uint32_t)prng_below(&prng, IN_FLIGHT / 2);
         for (uint64_t i = first; i < first + count; i++) {
             bool is_open = i < load.next_sequence && !answered[i];
-            assert_int_equal(load_find(&load, i) != NULL, is_open);
+            assert_int_equal(load_find(&load, i) != nullptr, is_open);
             answered[i] |= is_open;
             expected.acked += is_open;
             expected.late += !is_open;
@@ -386,5 +386,5 @@ int main(void)
         cmocka_unit_test_teardown(poisson_arrivals_keep_the_rate_and_repeat_with_their_seed,
                                   close_load),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

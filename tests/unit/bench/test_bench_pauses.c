@@ -250,9 +250,9 @@ static void overlapping_pauses_count_once_in_the_total(void **state)
  */
 static void stall_and_send(void)
 {
-    assert_int_equal(load_step(&load, 0, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, 0, send_nothing, nullptr), 1);
     pauses_gap(&pauses, 500000, 20 * NS_PER_MS + 500000);
-    assert_int_equal(load_step(&load, 20 * NS_PER_MS + 500000, send_nothing, NULL), 20);
+    assert_int_equal(load_step(&load, 20 * NS_PER_MS + 500000, send_nothing, nullptr), 20);
     load_answered(&load, 0, 21, WIRE_OK, 21 * NS_PER_MS);
     assert_false(pauses_are_settled(&pauses));
 }
@@ -312,9 +312,9 @@ static void delay_excludes_only_the_paused_part(void **state)
 static void short_wait_is_excluded_from_the_delay_but_is_no_pause(void **state)
 {
     (void)state;
-    assert_int_equal(load_step(&load, 0, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, 0, send_nothing, nullptr), 1);
     pauses_gap(&pauses, NS_PER_MS - 50000, NS_PER_MS + 100000);
-    assert_int_equal(load_step(&load, NS_PER_MS + 100000, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, NS_PER_MS + 100000, send_nothing, nullptr), 1);
     load_answered(&load, 0, 2, WIRE_OK, 2 * NS_PER_MS);
     struct pauses_sample sample = sample_at(2 * NS_PER_MS);
     sample.threads[PAUSES_SENDER].waited_ns = 150000;
@@ -342,7 +342,7 @@ static void delay_includes_a_pause_of_the_replicas_alone(void **state)
 static void pause_explains_only_its_own_length_of_a_longer_stall(void **state)
 {
     (void)state;
-    assert_int_equal(load_step(&load, 0, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, 0, send_nothing, nullptr), 1);
     add_punctual_sample(400 * NS_PER_MS);
     pauses_gap(&pauses, 400 * NS_PER_MS, 420 * NS_PER_MS);
     struct pauses_sample sample = sample_at(420 * NS_PER_MS);
@@ -404,5 +404,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(oldest_record_is_judged_early_when_too_many_wait, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -99,5 +99,5 @@ int main(void)
         cmocka_unit_test(outage_of_the_whole_network_makes_no_disk_harmful),
         cmocka_unit_test(one_stall_of_a_second_disk_makes_only_one_of_the_first_count),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -42,7 +42,7 @@ int thole_reader_open(struct thole *client,
 {
     (void)client;
     assert_false(range->stale);
-    *reader = NULL;
+    *reader = nullptr;
     return 0;
 }
 
@@ -98,7 +98,7 @@ static void run_load(uint64_t count)
 {
     read_back_begin(&load, RECORD_BYTES);
     for (uint64_t i = 0; i < count; i++) {
-        assert_int_equal(read_back_append(&load, NULL), 0);
+        assert_int_equal(read_back_append(&load, nullptr), 0);
         acknowledge(load.next - 1, stored.end - 1);
     }
 }
@@ -114,14 +114,14 @@ static int with_four_records(void **state)
 
 static void expect_verified(uint64_t count)
 {
-    assert_null(read_back_verify(&load, NULL));
+    assert_null(read_back_verify(&load, nullptr));
     assert_int_equal(load.verified, count);
 }
 
 static void expect_failure(const char *words)
 {
-    const char *failure = read_back_verify(&load, NULL);
-    assert_true(failure != NULL && strstr(failure, words) != NULL);
+    const char *failure = read_back_verify(&load, nullptr);
+    assert_true(failure != nullptr && strstr(failure, words) != nullptr);
 }
 
 static void each_load_is_verified_on_its_own(void **state)
@@ -224,5 +224,5 @@ int main(void)
         cmocka_unit_test_setup(only_the_newest_records_of_a_long_load_are_verified,
                                with_four_records),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -110,14 +110,14 @@ static void each_error_of_the_verifier_makes_a_run_invalid(void **state)
 /* Return the object that the result prints. The caller owns it. */
 static json_t *object(void)
 {
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
     FILE *out = open_memstream(&text, &bytes);
     assert_non_null(out);
     int code = result_print_json(&result, out);
     fclose(out);
     assert_int_equal(code, result_code(&result));
-    json_t *found = json_loads(text, 0, NULL);
+    json_t *found = json_loads(text, 0, nullptr);
     assert_non_null(found);
     free(text);
     return found;
@@ -226,7 +226,7 @@ static uint32_t reasons_with_an_absent_sender(bool machine)
         add_sample(&pauses, machine ? before_ns + 1000 * NS_PER_US : now_ns, now_ns);
         for (uint64_t i = 0; i < 10; i++) { /* Outside the gaps every answer takes 90 us. */
             uint64_t first = load.next_sequence;
-            uint32_t sent = load_step(&load, now_ns + i * 100 * NS_PER_US, send_nothing, NULL);
+            uint32_t sent = load_step(&load, now_ns + i * 100 * NS_PER_US, send_nothing, nullptr);
             load_answered(&load, first, sent, WIRE_OK,
                           now_ns + i * 100 * NS_PER_US + 90 * NS_PER_US);
         }
@@ -299,7 +299,7 @@ static void facts_about_replicas_in_other_processes_are_null(void **state)
 {
     (void)state;
     result.in_process = false;
-    result.stages = NULL;
+    result.stages = nullptr;
     json_t *found = object();
     assert_true(json_is_null(json_object_get(found, "stages_ns")));
     assert_true(json_is_null(json_object_get(found, "writes")));
@@ -370,10 +370,10 @@ static void sender_delay_of_a_fast_run_is_only_noted_up_to_50_us(void **state)
     histogram_reset(&response);
     histogram_record_many(&response, 69 * NS_PER_US, 10000);
     histogram_record_many(&delay, 6 * NS_PER_US, 10000);
-    assert_report((const char *[]){"RESULT: VALID", NULL}, "note: ");
+    assert_report((const char *[]){"RESULT: VALID", nullptr}, "note: ");
     histogram_record_many(&delay, 50 * NS_PER_US, 10000);
     assert_int_equal(reasons(), 0);
-    assert_report((const char *[]){"note: the sender was 50.0 us late", NULL}, "INVALID");
+    assert_report((const char *[]){"note: the sender was 50.0 us late", nullptr}, "INVALID");
     histogram_record_many(&delay, 51 * NS_PER_US, 10000);
     assert_int_equal(reasons(), 1);
 }
@@ -387,7 +387,7 @@ static void describe_another_system(void)
                                            .nodes = 3,
                                            .closed = true};
     result.in_process = false;
-    result.stages = NULL;
+    result.stages = nullptr;
     result.floors.disk = &floor_commit;
     result_verify_count(&result, (struct result_count){.held = 11, .acked = 10, .sent = 12});
 }
@@ -400,9 +400,9 @@ static void report_of_another_system_has_only_what_is_known(void **state)
     assert_report((const char *[]){"a\\x1b[2J\\xff: 1000 records/s, p99 ", "NOT DURABLE",
                                    "etcd 3.4: 3 replicas, ", "one durable write",
                                    "I/O per record: flushes 0.25\n",
-                                   "count: 10 acknowledged, 11 in the system", NULL},
+                                   "count: 10 acknowledged, 11 in the system", nullptr},
                   "CPU per record");
-    assert_report((const char *[]){"RESULT: VALID", NULL}, "commit without engine");
+    assert_report((const char *[]){"RESULT: VALID", nullptr}, "commit without engine");
     json_t *found = object();
     json_t *cost = json_object_get(found, "cost_per_record");
     assert_true(json_real_value(json_object_get(cost, "flushes")) == 0.25);
@@ -432,8 +432,9 @@ static void each_error_of_a_reader_makes_a_run_invalid(void **state)
         assert_int_equal(reasons(), 1);
     }
     result.readers = (struct result_readers){.catch_up = {.ran = true, .behind = 7, .trimmed = 3}};
-    assert_report((const char *[]){"still 7 behind", "3 records were trimmed", "order only", NULL},
-                  "INVALID");
+    assert_report(
+        (const char *[]){"still 7 behind", "3 records were trimmed", "order only", nullptr},
+        "INVALID");
 }
 
 static bool is_set(const char *key)
@@ -453,10 +454,10 @@ static void overload_has_its_own_verdict_unless_the_run_has_another_fault(void *
     assert_false(is_set("overloaded"));
     result.backlog_grows = true;
     assert_true(is_set("overloaded") && !is_set("valid"));
-    assert_report((const char *[]){"RESULT: OVERLOADED", NULL}, "invalid");
+    assert_report((const char *[]){"RESULT: OVERLOADED", nullptr}, "invalid");
     result.verify.lost = 1;
     assert_false(is_set("overloaded"));
-    assert_report((const char *[]){"RESULT: INVALID", NULL}, "OVERLOADED");
+    assert_report((const char *[]){"RESULT: INVALID", nullptr}, "OVERLOADED");
 }
 
 static void starved_run_blames_the_pauses_and_not_its_window(void **state)
@@ -465,7 +466,7 @@ static void starved_run_blames_the_pauses_and_not_its_window(void **state)
     result.backlog_grows = result.window_was_full = true;
     result.counts.acked_in_run = 1000;
     result.pauses = (struct pauses_sum){.count = 40, .total_ns = 90, .measured_ns = 100};
-    assert_report((const char *[]){"paused for 90 %", "in p50 and up", NULL}, "--outstanding");
+    assert_report((const char *[]){"paused for 90 %", "in p50 and up", nullptr}, "--outstanding");
     assert_true(is_set("starved") && !is_set("generator_limited"));
     result.pauses.total_ns = 20; /* Too little to explain the missing records. */
     assert_false(is_set("starved"));
@@ -617,5 +618,5 @@ int main(void)
         cmocka_unit_test_setup(placement_counts_the_machines_and_disks_of_the_nodes, reset_result),
         cmocka_unit_test(flushes_are_added_once_for_each_device),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -180,5 +180,5 @@ int main(void)
         cmocka_unit_test(search_ends_at_its_upper_limit),
         cmocka_unit_test(objective_needs_a_valid_run_with_samples_and_without_refusals),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

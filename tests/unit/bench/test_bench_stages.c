@@ -37,7 +37,7 @@ static void stages_by_records_show_the_stall_that_sets_the_p99(void **state)
     assert_int_equal(p99_by_records_ms(STAGE_SUBMIT), 0);
     assert_int_equal(reasons(), 0);
     assert_int_equal(result.tail.stage, STAGE_QUORUM);
-    assert_report((const char *[]){"TRUSTED up to p99; a stall of the disk", "400 ms", NULL},
+    assert_report((const char *[]){"TRUSTED up to p99; a stall of the disk", "400 ms", nullptr},
                   "NOT TRUSTED");
     result.strict = true;
     assert_int_equal(result_code(&result), 0);
@@ -63,7 +63,7 @@ static void a_stall_that_delays_no_record_is_in_no_percentile(void **state)
     (void)state;
     stall_a_disk(false);
     assert_int_equal(p99_by_records_ms(STAGE_LOCAL_DURABLE), 0);
-    assert_report((const char *[]){"TRUSTED up to p99\n", NULL}, "is set by");
+    assert_report((const char *[]){"TRUSTED up to p99\n", nullptr}, "is set by");
 }
 
 static void a_stall_is_the_disks_only_if_nothing_else_explains_it(void **state)
@@ -74,7 +74,7 @@ static void a_stall_is_the_disks_only_if_nothing_else_explains_it(void **state)
     result.pauses.longest_ns = 300 * NS_PER_MS;
     result.in_process = true; /* So the replicas paused too. */
     assert_int_equal(stages_find_tail(&result).stall, STAGES_DISK_OR_NODE);
-    assert_report((const char *[]){"a stall of the disk or a pause", NULL}, "not the engine's");
+    assert_report((const char *[]){"a stall of the disk or a pause", nullptr}, "not the engine's");
     result.in_process = false;
     assert_int_equal(stages_find_tail(&result).stall, STAGES_DISK);
     result.nodes = (struct result_nodes){1, {{.counts[NODE_PAUSE_NS] = {true, 400 * NS_PER_MS}}}};
@@ -100,17 +100,17 @@ static void the_demo_ends_with_its_answer(void **state)
     result.floors.commit = result.floors.commit_outside = &floor_commit;
     result.verify.acked = 12000;
     assert_report((const char *[]){"(with 2000 of the warm-up)\n", "A durable commit took 10",
-                                   "floor is 8", " bench sweep\nRESULT: VALID\n", NULL},
+                                   "floor is 8", " bench sweep\nRESULT: VALID\n", nullptr},
                   "repeat");
     histogram_record_many(&response, 90 * NS_PER_MS, 500);
-    assert_report((const char *[]){"The median holds", " bench sweep\nRESULT: VALID\n", NULL},
+    assert_report((const char *[]){"The median holds", " bench sweep\nRESULT: VALID\n", nullptr},
                   "stall");
-    result.floors.commit = NULL;
+    result.floors.commit = nullptr;
     stall_a_disk(true);
-    assert_report((const char *[]){"no valid floor", "That tail is a stall of the disk", NULL},
+    assert_report((const char *[]){"no valid floor", "That tail is a stall of the disk", nullptr},
                   "median holds");
     result.verify.lost = 1;
-    assert_report((const char *[]){"RESULT: INVALID", NULL}, "commit took");
+    assert_report((const char *[]){"RESULT: INVALID", nullptr}, "commit took");
 }
 
 static void the_demo_leaves_the_details_to_a_run(void **state)
@@ -118,9 +118,9 @@ static void the_demo_leaves_the_details_to_a_run(void **state)
     (void)state;
     histogram_record_many(&floor_commit, 8 * NS_PER_MS, 1000);
     result.floors.commit = result.floors.commit_outside = result.floors.disk = &floor_commit;
-    assert_report((const char *[]){"commit without engine", NULL}, "one durable write");
+    assert_report((const char *[]){"commit without engine", nullptr}, "one durable write");
     result.config.command = "bench run";
-    assert_report((const char *[]){"one durable write", "service", NULL}, "commit took");
+    assert_report((const char *[]){"one durable write", "service", nullptr}, "commit took");
 }
 
 int main(void)
@@ -133,5 +133,5 @@ int main(void)
         cmocka_unit_test_setup(the_demo_ends_with_its_answer, reset_result),
         cmocka_unit_test_setup(the_demo_leaves_the_details_to_a_run, reset_result),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -112,5 +112,5 @@ int main(void)
         cmocka_unit_test(unanswered_record_may_be_in_the_log_or_not),
         cmocka_unit_test(reader_after_a_trim_needs_only_later_records),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -399,7 +399,7 @@ static void records_keep_their_numbers_in_a_second_session(void **state)
     struct verify_config config = {
         .node_count = 1, .payload_seed = SEED, .record_bytes = RECORD_BYTES, .shared = true};
     static struct verify verify;
-    verify_init(&verify, &mem, &config, NULL);
+    verify_init(&verify, &mem, &config, nullptr);
     verify_acked(&verify, 0, 0, 2);
     verify_acked(&verify, 7, 2, 2);
     static const uint64_t numbers[] = {0, 1, 7, 8, 1}; /* The last one repeats the first session. */
@@ -465,7 +465,7 @@ static void records_that_were_read_back_replace_a_file(void **state)
                                    .record_bytes = RECORD_BYTES,
                                    .shared = true};
     static struct verify verify;
-    verify_init(&verify, &mem, &config, NULL);
+    verify_init(&verify, &mem, &config, nullptr);
     verify_acked(&verify, 5, 10, 3);
     assert_int_equal(verify_end_offset(&verify), 13);
     uint8_t payload[RECORD_BYTES];
@@ -505,5 +505,5 @@ int main(void)
         cmocka_unit_test(payload_depends_on_seed_and_number),
         cmocka_unit_test(records_that_were_read_back_replace_a_file),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -56,7 +56,7 @@ static bool work_counts_as_work(void)
     pauses_gap(&pauses, begin_ns, end_ns);
     for (uint32_t i = 0; i < NAPS_MAX && !pauses_are_settled(&pauses); i++) {
         struct timespec nap = {.tv_nsec = NAP_NS};
-        (void)nanosleep(&nap, NULL);
+        (void)nanosleep(&nap, nullptr);
         collect_samples();
     }
     assert_true(pauses_are_settled(&pauses));
@@ -104,5 +104,5 @@ int main(void)
         cmocka_unit_test(work_of_the_sender_is_no_pause),
         cmocka_unit_test(watcher_moves_with_the_sender),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

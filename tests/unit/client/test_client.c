@@ -272,5 +272,5 @@ int main(void)
         cmocka_unit_test(only_the_presumed_leader_can_name_another),
         cmocka_unit_test(read_gets_the_reply_with_its_token_or_times_out),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

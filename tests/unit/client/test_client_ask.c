@@ -76,7 +76,7 @@ static void poll_all(struct fixture *f)
 {
     (void)client_poll(f->client, f->now_ns);
     (void)survey_poll(&f->survey, f->now_ns);
-    if (f->check.client != NULL) {
+    if (f->check.client != nullptr) {
         (void)group_check_poll(&f->check, f->now_ns);
     }
     (void)asks_poll(f->client, f->now_ns);
@@ -145,7 +145,7 @@ static void pages_come_from_one_node_until_it_is_silent(void **state)
     struct fixture *f = *state;
     struct ask ask = {0};
     ask_begin(&ask, (struct ask_target){.client = f->client, .timeout_ns = ASK_TIMEOUT_NS},
-              &(struct wire_frame){.header.kind = WIRE_STATUS}, want_more, NULL);
+              &(struct wire_frame){.header.kind = WIRE_STATUS}, want_more, nullptr);
     poll_all(f);
     assert_int_equal(receive_requests(f, 1), 1);
     client_set_leader(f->client, 2);
@@ -443,5 +443,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(new_process_of_a_removed_node_does_not_hold_the_client,
                                         open_fixture, close_fixture),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -99,5 +99,5 @@ int main(void)
         cmocka_unit_test(a_client_seldom_polls_until_its_cpu_is_free_again),
         cmocka_unit_test(one_lost_time_slice_causes_the_longest_backoff),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -27,7 +27,7 @@ static void child_does_not_believe_a_deposed_leader_that_lacks_the_session(void 
 
     writer->opened_in.term = 0; /* As if the leader's status had come after its reply to OPEN. */
     c->routes_to_first = true;
-    writer_abandon(writer, client_id(c->clients[0].client) + 1, false, NULL, NULL);
+    writer_abandon(writer, client_id(c->clients[0].client) + 1, false, nullptr, nullptr);
     writer_open(writer, c->w->now_ns);
     client_set_leader(c->clients[0].client, (uint8_t)(former + 1));
     const struct wire_frame reply = {
@@ -148,5 +148,5 @@ int main(void)
         cmocka_unit_test(acquisition_learns_the_term_of_a_reelected_leader),
         cmocka_unit_test(new_session_forgets_the_term_of_the_one_before),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

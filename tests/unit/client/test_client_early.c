@@ -60,7 +60,7 @@ static struct thole *open_client(enum thole_ack ack)
     }
     const struct thole_settings settings = {
         .ack = ack, .memory_bytes = 4u << 20, .timeout_ns = TIMEOUT_MS * NS_PER_MS};
-    struct thole *opened = NULL;
+    struct thole *opened = nullptr;
     struct fault fault;
     assert_int_equal(
         thole_open_with(&settings, &(struct thole_setup){&port, ++seed}, &opened, &fault), 0);
@@ -321,9 +321,9 @@ static void position_waits_for_the_own_records_within_its_time_limit(void **stat
     (void)state;
     const struct thole_query query = {sizeof query, "mine", append_early(1) + 1, 100 * NS_PER_MS,
                                       THOLE_SET_POSITION};
-    assert_int_equal(thole_ask(client, &query, NULL), -ETIMEDOUT);
+    assert_int_equal(thole_ask(client, &query, nullptr), -ETIMEDOUT);
     hold_disks(false);
-    assert_int_equal(thole_ask(client, &query, NULL), 0);
+    assert_int_equal(thole_ask(client, &query, nullptr), 0);
 }
 
 static void absence_after_an_outcome_is_no_round_trip(void **state)
@@ -453,13 +453,13 @@ static void failed_record_prevents_trims_and_positions_until_the_session_is_reop
     assert_int_equal(append_from_another_client(), 0);
     for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
         query.verb = verbs[i];
-        assert_int_equal(thole_ask(client, &query, NULL), -EIO);
+        assert_int_equal(thole_ask(client, &query, nullptr), -EIO);
     }
     query.verb = THOLE_GET_POSITION;
-    assert_int_equal(thole_ask(client, &query, NULL), -ENOENT);
+    assert_int_equal(thole_ask(client, &query, nullptr), -ENOENT);
     assert_int_equal(thole_reopen(client), 0);
     query.verb = THOLE_SET_POSITION;
-    assert_int_equal(thole_ask(client, &query, NULL), 0);
+    assert_int_equal(thole_ask(client, &query, nullptr), 0);
     assert_int_equal(thole_flush(client), -EIO);
 }
 
@@ -578,7 +578,7 @@ static void no_cause_but_a_fence_hides_an_unconfirmed_record(void **state)
     }
 }
 
-#define EARLY_TEST(test) ((struct CMUnitTest){#test, test, begin, end, NULL})
+#define EARLY_TEST(test) ((struct CMUnitTest){#test, test, begin, end, nullptr})
 
 int main(void)
 {
@@ -606,5 +606,5 @@ int main(void)
         EARLY_TEST(timeout_is_ordinary_only_without_an_unconfirmed_record),
         EARLY_TEST(no_cause_but_a_fence_hides_an_unconfirmed_record),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -112,5 +112,5 @@ int main(void)
         cmocka_unit_test(late_copy_of_a_refused_request_is_accepted_by_no_leader),
         cmocka_unit_test(writer_that_was_not_refused_goes_on_after_a_trim),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -256,5 +256,5 @@ int main(void)
         cmocka_unit_test(lost_reply_does_not_delay_the_probe_for_the_next),
         cmocka_unit_test(needless_probes_end),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -207,5 +207,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             outage_during_the_first_request_of_a_holder_does_not_set_its_pace, start, end),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -506,5 +506,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(reply_to_a_probe_lowers_no_incarnation, open_admitted,
                                         close_client),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

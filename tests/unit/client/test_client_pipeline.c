@@ -278,7 +278,7 @@ static bool offer_batch(struct client_world *c, uint32_t count, uint32_t bytes)
     for (uint32_t i = 0; i < count; i++) {
         records[i] = (struct client_record){payload, bytes};
     }
-    return writer_append_batch(c->clients[0].writer, records, count, NULL);
+    return writer_append_batch(c->clients[0].writer, records, count, nullptr);
 }
 
 static void finish(struct client_world *c)
@@ -469,5 +469,5 @@ int main(void)
         cmocka_unit_test(repair_corrects_a_round_trip_that_losses_have_raised),
         cmocka_unit_test(probes_continue_after_a_lost_repair),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

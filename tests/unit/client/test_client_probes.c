@@ -361,5 +361,5 @@ int main(void)
         cmocka_unit_test(client_that_a_stopping_leader_refuses_hears_of_the_successor),
         cmocka_unit_test(lock_without_probes_finds_a_successor_with_its_first_timeout),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

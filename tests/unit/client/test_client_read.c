@@ -575,5 +575,5 @@ int main(void)
         cmocka_unit_test(reply_without_records_is_progress_only_when_following),
         cmocka_unit_test(range_is_delivered_once_when_frames_are_lost),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -287,5 +287,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(receipt_for_a_probe_shows_no_late_fragment, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -118,7 +118,7 @@ static int begin(void **state)
     w = world_open(FRAME_BYTES_USUAL, 0);
     (void)world_wait_leader(w);
     w->net.lose = watch_reads;
-    client = NULL;
+    client = nullptr;
     pause_ns = 0;
     records_max = 0;
     paused_until_ns = 0;
@@ -480,7 +480,7 @@ static void flush_request_ends_the_repeats_also_if_a_record_has_found_no_room(vo
     }
 }
 
-#define REPEATS_TEST(name) ((struct CMUnitTest){#name, name, begin, end, NULL})
+#define REPEATS_TEST(name) ((struct CMUnitTest){#name, name, begin, end, nullptr})
 
 int main(void)
 {
@@ -504,5 +504,5 @@ int main(void)
         REPEATS_TEST(presumed_repeat_is_a_loss_of_its_caller_unless_a_later_one_matches),
         REPEATS_TEST(flush_request_ends_the_repeats_also_if_a_record_has_found_no_room),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -29,7 +29,7 @@ static struct fixture {
     uint32_t leader_bytes; /* Larger frames to the leader are lost; 0: none is. */
     bool loses_stats;      /* No further round confirms the number of groups. */
     bool loses_reads;
-    const struct nic *apart;      /* A node that only the client reaches; NULL: none. */
+    const struct nic *apart;      /* A node that only the client reaches; nullptr: none. */
     uint32_t sent[UINT8_MAX + 1]; /* Frames of the client, by kind. */
     uint32_t committed;
 } f;
@@ -56,7 +56,7 @@ static bool lose(void *context, struct nic_address from, struct nic_address to, 
         return (f.loses_stats && data[KIND_OFFSET] == WIRE_STATS) ||
                (f.loses_reads && data[KIND_OFFSET] == WIRE_READ);
     }
-    if (f.apart != NULL && !nic_address_equal(to, f.port->nic.self) &&
+    if (f.apart != nullptr && !nic_address_equal(to, f.port->nic.self) &&
         (nic_address_equal(from, f.apart->self) || nic_address_equal(to, f.apart->self))) {
         return true;
     }
@@ -159,7 +159,7 @@ static void client_by_key_works_at_any_gap_between_polls(void **state)
         }
         assert_in_range(f.committed, POLLS, 2 * POLLS);
         assert_int_equal(next_record(tail), 1);
-        assert_int_equal(thole_request_wait(request, NULL, THOLE_NO_POLL), 0);
+        assert_int_equal(thole_request_wait(request, nullptr, THOLE_NO_POLL), 0);
     }
 }
 
@@ -169,7 +169,7 @@ static void client_by_key_keeps_its_lock_with_twenty_polls_in_a_lease(void **sta
     open_client(1, SELDOM_MS);
     struct thole_request *request = begin(THOLE_LOCK, LEASE_POLLS * f.gap_ns);
     poll_times(4 * LEASE_POLLS);
-    assert_int_equal(thole_request_wait(request, NULL, THOLE_NO_POLL), 0);
+    assert_int_equal(thole_request_wait(request, nullptr, THOLE_NO_POLL), 0);
     assert_true(thole_lock_left_ms(f.client) > 0);
 }
 
@@ -418,7 +418,7 @@ static void reader_gets_a_small_frame_in_its_next_turn(void **state)
 
 static bool advises_a_start(const char *text)
 {
-    return strstr(text, "thole start") != NULL;
+    return strstr(text, "thole start") != nullptr;
 }
 
 static void timeout_advises_a_start_only_when_commits_have_ended(void **state)
@@ -436,7 +436,7 @@ static void timeout_advises_a_start_only_when_commits_have_ended(void **state)
     struct thole_request *request;
     assert_int_equal(thole_request_begin(f.client, &query, &request), 0);
     poll_times(POLLS);
-    assert_int_equal(thole_request_wait(request, NULL, THOLE_NO_POLL), -ETIMEDOUT);
+    assert_int_equal(thole_request_wait(request, nullptr, THOLE_NO_POLL), -ETIMEDOUT);
     assert_false(advises_a_start(thole_error_text(f.client)));
 
     append();
@@ -609,5 +609,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(reader_notices_a_trim_between_its_view_and_its_search,
                                         open_world, close_world),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -62,5 +62,5 @@ int main(void)
         cmocka_unit_test(session_has_forgotten_a_new_record),
         cmocka_unit_test(session_opens_again_with_a_later_number),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -268,5 +268,5 @@ int main(void)
         cmocka_unit_test(reader_learns_to_wait_for_late_frames_and_still_repairs_lost_ones),
         cmocka_unit_test(tailing_fetch_ends_its_slow_pace_after_heavy_loss),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -49,7 +49,7 @@ int counting_ppoll(struct pollfd *fds,
                    const struct timespec *left,
                    const sigset_t *blocked)
 {
-    bool polls = left != NULL && left->tv_sec == 0 && left->tv_nsec == 0;
+    bool polls = left != nullptr && left->tv_sec == 0 && left->tv_nsec == 0;
     world.polls += polls;
     world.sleeps += !polls;
     world.now_ns += BUSY_POLL_NS / POLLS_MAX;
@@ -94,7 +94,7 @@ static int open_client(void **state)
     assert_non_null(world.client);
     world.client->busy_poll.short_count = BUSY_POLL_SHORT_WAITS;
     handled = 0;
-    return sigaction(SIGUSR1, &(struct sigaction){.sa_handler = handle}, NULL);
+    return sigaction(SIGUSR1, &(struct sigaction){.sa_handler = handle}, nullptr);
 }
 
 static int close_client(void **state)
@@ -108,7 +108,7 @@ static int append_and_wait(void)
 {
     assert_int_equal(thole_append(world.client, "x", 1, 0), 0);
     assert_int_equal(thole_poll(world.client, 0), 0);
-    return thole_wait(world.client, NULL, 0, UINT64_MAX);
+    return thole_wait(world.client, nullptr, 0, UINT64_MAX);
 }
 
 static void a_client_polls_briefly_and_then_sleeps(void **state)
@@ -124,7 +124,7 @@ static void a_client_polls_briefly_and_then_sleeps(void **state)
 static void a_client_that_expects_no_reply_sleeps_at_once(void **state)
 {
     (void)state;
-    assert_int_equal(thole_wait(world.client, NULL, 0, UINT64_MAX), 0);
+    assert_int_equal(thole_wait(world.client, nullptr, 0, UINT64_MAX), 0);
     assert_int_equal(world.polls, 0);
     assert_int_equal(world.sleeps, 1);
 }
@@ -156,11 +156,11 @@ static void a_signal_that_the_caller_blocks_stays_pending(void **state)
     sigset_t set;
     (void)sigemptyset(&set);
     (void)sigaddset(&set, SIGUSR1);
-    assert_int_equal(pthread_sigmask(SIG_BLOCK, &set, NULL), 0);
+    assert_int_equal(pthread_sigmask(SIG_BLOCK, &set, nullptr), 0);
     world.signals = true;
     assert_int_equal(append_and_wait(), 0);
     assert_int_equal(handled, 0);
-    assert_int_equal(pthread_sigmask(SIG_UNBLOCK, &set, NULL), 0);
+    assert_int_equal(pthread_sigmask(SIG_UNBLOCK, &set, nullptr), 0);
     assert_int_equal(handled, SIGUSR1);
 }
 
@@ -178,5 +178,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_signal_that_the_caller_blocks_stays_pending, open_client,
                                         close_client),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

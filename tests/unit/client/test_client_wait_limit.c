@@ -138,5 +138,5 @@ int main(void)
         cmocka_unit_test(wait_that_begins_during_an_absence_lasts_for_the_whole_limit),
         cmocka_unit_test(infinite_limit_never_passes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

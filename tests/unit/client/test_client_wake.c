@@ -94,7 +94,7 @@ static void a_wake_stays_pending_until_it_ends_a_wait(void **state)
     assert_int_equal(f.writes, 0);
 }
 
-/* Returns NULL if the wake has kept errno. */
+/* Returns nullptr if the wake has kept errno. */
 static void *wake_sleeper(void *unused)
 {
     while (f.lacks_descriptors ? f.opens == 0 : f.client->wakeup.bits != WAKEUP_SLEEPING) {
@@ -109,9 +109,9 @@ static void *wake_sleeper(void *unused)
 static void assert_woken(int (*call)(struct thole *, int))
 {
     pthread_t thread;
-    void *result = NULL;
+    void *result = nullptr;
     f.message = 0;
-    assert_int_equal(pthread_create(&thread, NULL, wake_sleeper, NULL), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, wake_sleeper, nullptr), 0);
     assert_int_equal(call(f.client, -1), -EINTR);
     assert_int_equal(f.message, 1);
     assert_int_equal(pthread_join(thread, &result), 0);
@@ -171,7 +171,7 @@ static void *work(void *context)
         thole_wake(f.client);
         (void)sem_wait(&worker->done);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The client is idle, so no timer hides a lost wake. With one worker no other wake does either. */
@@ -183,7 +183,7 @@ static void no_wake_is_lost(void **state)
         struct worker workers[THREADS] = {0};
         for (uint32_t i = 0; i < count; i++) {
             assert_int_equal(sem_init(&workers[i].done, 0, 0), 0);
-            assert_int_equal(pthread_create(&workers[i].thread, NULL, work, &workers[i]), 0);
+            assert_int_equal(pthread_create(&workers[i].thread, nullptr, work, &workers[i]), 0);
         }
         for (uint32_t left = count * ROUNDS; left > 0;) {
             assert_int_equal(thole_serve(f.client, -1), -EINTR);
@@ -193,7 +193,7 @@ static void no_wake_is_lost(void **state)
             }
         }
         for (uint32_t i = 0; i < count; i++) {
-            assert_int_equal(pthread_join(workers[i].thread, NULL), 0);
+            assert_int_equal(pthread_join(workers[i].thread, nullptr), 0);
         }
     }
 }
@@ -204,7 +204,7 @@ static void a_wake_just_before_the_sleep_prevents_it(void **state)
     (void)state;
     wakeup_open(&f.client->wakeup);
     thole_wake(f.client);
-    assert_int_equal(thole_wait(f.client, NULL, 0, UINT64_MAX), 0);
+    assert_int_equal(thole_wait(f.client, nullptr, 0, UINT64_MAX), 0);
     assert_int_equal(f.writes, 0);
 }
 
@@ -225,5 +225,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_wake_just_before_the_sleep_prevents_it, open_client,
                                         close_client),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -24,7 +24,7 @@ int virtual_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_
 int virtual_clock(clockid_t clock, struct timespec *time)
 {
     (void)clock;
-    const uint64_t now_ns = f.world != NULL ? f.world->now_ns : 1;
+    const uint64_t now_ns = f.world != nullptr ? f.world->now_ns : 1;
     *time = (struct timespec){(time_t)(now_ns / NS_PER_SEC), (long)(now_ns % NS_PER_SEC)};
     return 0;
 }
@@ -351,5 +351,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(running_tail_needs_no_confirmation, open_world,
                                         close_world),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

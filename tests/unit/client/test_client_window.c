@@ -448,5 +448,5 @@ int main(void)
         cmocka_unit_test(timeout_exceeds_a_long_round_trip),
         cmocka_unit_test(one_late_reply_may_be_a_pause_but_two_show_a_long_path),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

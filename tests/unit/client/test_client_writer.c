@@ -514,5 +514,5 @@ int main(void)
         cmocka_unit_test(slow_caller_gets_all_outcomes),
         cmocka_unit_test(client_that_always_polls_late_times_out),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -333,8 +333,8 @@ static void outcomes_match_the_log_under_random_faults(void **state)
 {
     (void)state;
     const char *given = getenv("SEED");
-    uint64_t first = given == NULL ? 1 : strtoull(given, NULL, 10);
-    uint64_t last = given == NULL ? 30 : first;
+    uint64_t first = given == nullptr ? 1 : strtoull(given, nullptr, 10);
+    uint64_t last = given == nullptr ? 30 : first;
     uint64_t counts[WRITER_UNKNOWN + 1] = {0};
     for (uint64_t seed = first; seed <= last; seed++) {
         print_message("SEED=%llu\n", (unsigned long long)seed);
@@ -344,7 +344,7 @@ static void outcomes_match_the_log_under_random_faults(void **state)
         "committed %llu, rejected %llu, unsent %llu, unknown %llu\n",
         (unsigned long long)counts[WRITER_COMMITTED], (unsigned long long)counts[WRITER_REJECTED],
         (unsigned long long)counts[WRITER_UNSENT], (unsigned long long)counts[WRITER_UNKNOWN]);
-    if (given == NULL) { /* All results have occurred. */
+    if (given == nullptr) { /* All results have occurred. */
         assert_true(counts[WRITER_COMMITTED] > 30000);
         assert_true(counts[WRITER_REJECTED] > 0);
         assert_true(counts[WRITER_UNSENT] > 0);
@@ -368,5 +368,5 @@ int main(void)
         cmocka_unit_test(writer_that_stops_without_records_says_why_it_refuses_the_next_one),
         cmocka_unit_test(outcomes_match_the_log_under_random_faults),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -298,7 +298,7 @@ static struct writers *begin_family(bool second_is_relative)
 static void assert_child_ends(struct writers *f, enum writer_state expected)
 {
     uint64_t records = f->model->next_offset;
-    writer_abandon(f->authors[0].writer, WRITERS_CLIENT_ID + 2, false, NULL, NULL);
+    writer_abandon(f->authors[0].writer, WRITERS_CLIENT_ID + 2, false, nullptr, nullptr);
     (void)writers_append(f, 0, 1);
     writers_finish(f);
     assert_int_equal(writer_state(f->authors[0].writer), expected);
@@ -364,5 +364,5 @@ int main(void)
         cmocka_unit_test(child_follows_a_relative_that_died_before_the_reply_to_its_open),
         cmocka_unit_test(child_does_not_revive_an_ended_session),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -245,5 +245,5 @@ int main(void)
         cmocka_unit_test(paced_writer_doubts_its_path_at_the_first_loss_of_larger_frames),
         cmocka_unit_test(next_doubt_completes_a_test_that_has_lost_its_pairs),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

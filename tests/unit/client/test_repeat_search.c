@@ -247,5 +247,5 @@ int main(void)
         cmocka_unit_test(first_record_is_new_only_if_the_restored_records_show_that),
         cmocka_unit_test(session_that_was_opened_after_the_recovery_has_no_recovered_records),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

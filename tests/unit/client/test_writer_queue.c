@@ -37,7 +37,7 @@ static bool push(uint32_t bytes)
 {
     const struct client_record record = {.payload = payload_of(queue.tail),
                                          .bytes = bytes - RECORD_HEADER_BYTES};
-    bool is_pushed = writer_queue_open(&queue, (struct writer_extent){1, bytes}) != NULL &&
+    bool is_pushed = writer_queue_open(&queue, (struct writer_extent){1, bytes}) != nullptr &&
                      writer_queue_push(&queue, &record);
     writer_queue_mark(&queue, 1);
     return is_pushed;
@@ -115,5 +115,5 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(no_record_overwrites_another, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

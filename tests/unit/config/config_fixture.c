@@ -28,7 +28,7 @@ void expect_refused(const char *text, uint32_t line, const char *message)
     assert_int_equal(config_parse(&config, "c.ini", text, (uint32_t)strlen(text), &fault), -EINVAL);
     assert_int_equal(fault.code, FAULT_USAGE);
     snprintf(place, sizeof place, "c.ini:%u: ", line);
-    if (strncmp(fault.text, place, strlen(place)) != 0 || strstr(fault.text, message) == NULL) {
+    if (strncmp(fault.text, place, strlen(place)) != 0 || strstr(fault.text, message) == nullptr) {
         print_error("expected %s...%s\nfound    %s\n", place, message, fault.text);
         fail();
     }

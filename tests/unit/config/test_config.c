@@ -161,7 +161,7 @@ static void unsupported_encodings_are_refused_by_name(void **state)
         assert_int_equal(config_parse(&config, "c.ini", bad[i].text, bad[i].text_bytes, &fault),
                          -EINVAL);
         assert_int_equal(fault.code, FAULT_USAGE);
-        if (strstr(fault.text, bad[i].message) == NULL) {
+        if (strstr(fault.text, bad[i].message) == nullptr) {
             fail_msg("%s: %s", bad[i].message, fault.text);
         }
     }
@@ -176,8 +176,8 @@ static void assert_same(const struct config *config, const struct config *expect
     for (enum config_key key = 0; key < CONFIG_KEY_COUNT; key++) {
         bool of_node = strcmp(config_key_section(key), "node") == 0;
         for (uint32_t i = 0; i < (of_node ? config->node_count : 1); i++) {
-            config_key_value(config, of_node ? &config->nodes[i] : NULL, key, value);
-            config_key_value(expected, of_node ? &expected->nodes[i] : NULL, key, wanted);
+            config_key_value(config, of_node ? &config->nodes[i] : nullptr, key, value);
+            config_key_value(expected, of_node ? &expected->nodes[i] : nullptr, key, wanted);
             assert_string_equal(value, wanted);
         }
     }
@@ -361,7 +361,7 @@ static void written_configuration_is_parsed_back_to_the_same_values(void **state
             at = strlen(text);
         }
         snprintf(text + at, sizeof text - at, "%s = %s\n", config_key_name(key),
-                 config_key_value(&config, of_node ? &config.nodes[0] : NULL, key, value));
+                 config_key_value(&config, of_node ? &config.nodes[0] : nullptr, key, value));
     }
     const struct config again = parse(text);
     assert_same(&again, &config);
@@ -640,5 +640,5 @@ int main(void)
         cmocka_unit_test(only_none_turns_keys_off),
         cmocka_unit_test(local_configuration_is_valid),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -63,7 +63,8 @@ static void unusable_address_is_refused_with_its_cause_and_line(void **state)
     };
     for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
         assert_int_equal(parse("", causes[i][0], ""), -EINVAL);
-        if (strstr(fault.text, causes[i][1]) == NULL || strstr(fault.text, "c.ini:4") == NULL) {
+        if (strstr(fault.text, causes[i][1]) == nullptr ||
+            strstr(fault.text, "c.ini:4") == nullptr) {
             fail_msg("%s: %s", causes[i][0], fault.text);
         }
     }
@@ -94,23 +95,23 @@ static void node_listens_in_the_family_of_its_address(void **state)
 {
     (void)state;
     static const struct {
-        const char *address, *listen, *bound; /* NULL: the node refuses to start. */
+        const char *address, *listen, *bound; /* nullptr: the node refuses to start. */
         bool suits_dpdk;
     } rows[] = {
         {"[fd00::1]:7", "0.0.0.0", "[::]:7"},   {"[fd00::1]:7", "::", "[::]:7"},
         {"[fd00::1]:7", "[::]:8", "[::]:8"},    {"[fd00::1]:7", "fd00::2", "[fd00::2]:7"},
-        {"[fd00::1]:7", "10.0.0.1", NULL},      {"10.0.0.1:7", "0.0.0.0", "0.0.0.0:7", true},
-        {"10.0.0.1:7", "[::]", "[::]:7", true}, {"10.0.0.1:7", "[fd00::1]", NULL},
+        {"[fd00::1]:7", "10.0.0.1", nullptr},   {"10.0.0.1:7", "0.0.0.0", "0.0.0.0:7", true},
+        {"10.0.0.1:7", "[::]", "[::]:7", true}, {"10.0.0.1:7", "[fd00::1]", nullptr},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char text[NIC_ADDRESS_BYTES];
         assert_int_equal(parse("listen = ", rows[i].address, rows[i].listen), 0);
         const struct config_node *node = config.nodes;
         assert_int_equal(config_host_check_family(node, NIC_UDP, &fault) == 0,
-                         rows[i].bound != NULL);
+                         rows[i].bound != nullptr);
         assert_int_equal(config_host_check_family(node, NIC_AF_XDP, &fault) == 0,
                          rows[i].suits_dpdk);
-        if (rows[i].bound != NULL) {
+        if (rows[i].bound != nullptr) {
             assert_string_equal(nic_address_text(config_listen_address(node, NIC_UDP), text),
                                 rows[i].bound);
         }
@@ -196,5 +197,5 @@ int main(void)
         cmocka_unit_test(node_listens_in_the_family_of_its_address),
         cmocka_unit_test(host_names_get_one_family),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -239,5 +239,5 @@ int main(void)
         cmocka_unit_test(a_lifeline_that_cannot_work_is_refused),
         cmocka_unit_test(nodes_behind_one_nat_may_have_the_same_folder_and_listen),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -24,10 +24,10 @@ static int read_table(void **state)
     char line[2048];
     char section[WORD_BYTES] = "";
     FILE *page = fopen(DOCS "/reference/configuration.md", "r");
-    if (page == NULL) {
+    if (page == nullptr) {
         return -1;
     }
-    while (row_count <= CONFIG_KEY_COUNT && fgets(line, sizeof line, page) != NULL &&
+    while (row_count <= CONFIG_KEY_COUNT && fgets(line, sizeof line, page) != nullptr &&
            (row_count == 0 || line[0] == '|')) {
         struct row *row = &rows[row_count];
         (void)sscanf(line, "| `[%31[a-z]", section);
@@ -36,7 +36,7 @@ static int read_table(void **state)
             continue;
         }
         const char *limits = strstr(line, "from `");
-        (void)sscanf(limits != NULL ? limits : "", "from `%31[^`]` to `%31[^`]", row->min,
+        (void)sscanf(limits != nullptr ? limits : "", "from `%31[^`]` to `%31[^`]", row->min,
                      row->max);
         memcpy(row->section, section, sizeof section);
         row_count++;
@@ -47,7 +47,7 @@ static int read_table(void **state)
 static uint64_t parse(enum config_key key, const char *text)
 {
     struct config_number numbers[CONFIG_NUMBERS_MAX];
-    assert_true(config_key_set(&config, NULL, key, text));
+    assert_true(config_key_set(&config, nullptr, key, text));
     assert_int_equal(config_key_numbers(&config, key, numbers), 1);
     return numbers[0].value;
 }
@@ -56,7 +56,7 @@ static bool accepts(enum config_key key, uint64_t number, const char *unit)
 {
     char text[WORD_BYTES];
     (void)snprintf(text, sizeof text, "%" PRIu64 "%s", number, unit);
-    return config_key_set(&config, NULL, key, text);
+    return config_key_set(&config, nullptr, key, text);
 }
 
 static void manual_lists_every_key_in_order(void **state)
@@ -77,11 +77,11 @@ static void manual_gives_every_default(void **state)
         char documented[CONFIG_VALUE_BYTES] = "";
         config_keys_reset(&config);
         if (key != CONFIG_KEY_ID && config_section_of(key) != CONFIG_SECTION_NODE) {
-            config_key_value(&config, NULL, key, preset);
+            config_key_value(&config, nullptr, key, preset);
         }
         if (rows[key].preset[0] != '\0') {
-            assert_true(config_key_set(&config, NULL, key, rows[key].preset));
-            config_key_value(&config, NULL, key, documented);
+            assert_true(config_key_set(&config, nullptr, key, rows[key].preset));
+            config_key_value(&config, nullptr, key, documented);
         }
         assert_string_equal(documented, preset);
     }
@@ -96,7 +96,7 @@ static void manual_gives_the_limits_of_every_number(void **state)
         if (config_key_numbers(&config, key, numbers) != 1) {
             continue;
         }
-        const char *unit = strstr(numbers[0].json_name, "_ns") != NULL ? "ns" : "";
+        const char *unit = strstr(numbers[0].json_name, "_ns") != nullptr ? "ns" : "";
         if (rows[key].min[0] == '\0') {
             assert_true(accepts(key, 1, unit) && accepts(key, 1ull << 62, unit));
             continue;
@@ -116,5 +116,5 @@ int main(void)
         cmocka_unit_test(manual_gives_every_default),
         cmocka_unit_test(manual_gives_the_limits_of_every_number),
     };
-    return cmocka_run_group_tests(tests, read_table, NULL);
+    return cmocka_run_group_tests(tests, read_table, nullptr);
 }

@@ -76,7 +76,7 @@ static void second_lookup_begins_before_the_first_has_ended(void **state)
     struct fault fault = {0};
     struct config config = parse(HOSTS);
     const struct host_search search = {resolve_together, config_hosts_side_by_side};
-    assert_int_equal(pthread_barrier_init(&both_lookups, NULL, 2), 0);
+    assert_int_equal(pthread_barrier_init(&both_lookups, nullptr, 2), 0);
     assert_int_equal(config_host_resolve_all(&config, "c.ini", search, &fault), 0);
     assert_int_equal(config.nodes[0].address.port, 0);
     assert_int_equal(config.nodes[1].address.port, 7001);
@@ -161,7 +161,7 @@ static void file_lists_16_nodes_but_only_7_can_begin_a_cluster(void **state)
         assert_int_equal(config_parse(&config, "c.ini", text, (uint32_t)strlen(text), &fault), 0);
         assert_int_equal(config.node_count, count);
         assert_int_equal(config_check_voters(&config, "c.ini", &fault), count > 7 ? -EINVAL : 0);
-        assert_true(count <= 7 || strstr(fault.text, "thole member add") != NULL);
+        assert_true(count <= 7 || strstr(fault.text, "thole member add") != nullptr);
     }
 }
 
@@ -177,5 +177,5 @@ int main(void)
         cmocka_unit_test(nodes_on_different_machines_may_have_the_same_folder),
         cmocka_unit_test(node_is_found_by_its_id),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

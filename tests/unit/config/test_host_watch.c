@@ -51,7 +51,7 @@ void freeaddrinfo(struct addrinfo *list)
 
 static void pause_briefly(void)
 {
-    (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, nullptr);
 }
 
 static enum host_watch_result
@@ -138,5 +138,5 @@ int main(void)
         cmocka_unit_test(silent_name_server_is_no_result_and_is_asked_again),
         cmocka_unit_test(rise_of_the_rate_causes_a_lookup_but_many_rises_do_not_cause_many),
     };
-    return cmocka_run_group_tests(tests, start_watch, NULL);
+    return cmocka_run_group_tests(tests, start_watch, nullptr);
 }

@@ -379,5 +379,5 @@ int main(void)
         cmocka_unit_test_setup(nodes_that_name_no_log_are_known_by_their_stores, begin),
         cmocka_unit_test_setup(old_list_of_a_lagging_member_does_not_exclude_it, begin),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

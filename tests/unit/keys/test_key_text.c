@@ -165,5 +165,5 @@ int main(void)
         cmocka_unit_test(any_changed_byte_is_read_or_refused_without_a_secret),
         cmocka_unit_test(written_keys_are_read_back_up_to_the_limit),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -222,5 +222,5 @@ int main(void)
         cmocka_unit_test(next_configuration_keeps_the_log_id_and_the_addresses),
         cmocka_unit_test(retention_ends_the_configuration_from_its_level_on),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -100,7 +100,7 @@ static void bytes_in_memory_are_never_overwritten(void **state)
         append(f, (uint32_t)prng_between(&f->prng, 1, ENTRY_PAGES_MAX), 1, 1);
         for (uint64_t index = f->log.last.index; index > 0; index--) {
             const uint8_t *bytes = log_bytes(&f->log, index);
-            if (bytes == NULL) {
+            if (bytes == nullptr) {
                 break;
             }
             uint32_t last = f->model[index].pages * PAGE_BYTES - 1;
@@ -212,5 +212,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(offset_of_an_entry_without_records_belongs_to_the_next_one,
                                         setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -107,5 +107,5 @@ int main(void)
         cmocka_unit_test(hold_mark_without_its_position_is_dropped),
         cmocka_unit_test(bytes_that_no_leader_creates_are_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

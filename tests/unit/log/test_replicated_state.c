@@ -70,7 +70,7 @@ static void append(struct fixture *f, enum entry_kind kind, const void *body, ui
         entry_body_write(f->entry, 0, body, body_bytes);
     }
     entry_seal(f->entry, &header);
-    replicated_append(&f->replicated, f->entry, NULL);
+    replicated_append(&f->replicated, f->entry, nullptr);
     f->position += entry_pages(body_bytes) * PAGE_BYTES;
     f->offset += header.record_count;
 }
@@ -346,7 +346,7 @@ static void entries_are_accepted_only_while_snapshots_have_room(void **state)
     assert_int_equal(f->position, room);
     assert_false(replicated_apply(&f->replicated, f->index)); /* Asserts that there is room. */
     uint32_t states = 0;
-    while (replicated_snapshot_due(&f->replicated) != NULL) {
+    while (replicated_snapshot_due(&f->replicated) != nullptr) {
         replicated_snapshot_written(&f->replicated);
         states++;
     }
@@ -372,7 +372,7 @@ static void snapshots_from_before_the_restart_make_room_after_recovery(void **st
     assert_true(due->boundary.position <= f->position - (SNAPSHOTS_PENDING_MAX - 1) * SEGMENT);
     assert_false(replicated_apply(&f->replicated, f->index)); /* Asserts that there is room. */
     uint64_t last = 0;
-    while ((due = replicated_snapshot_due(&f->replicated)) != NULL) {
+    while ((due = replicated_snapshot_due(&f->replicated)) != nullptr) {
         last = due->boundary.position;
         replicated_snapshot_written(&f->replicated);
     }
@@ -408,8 +408,8 @@ static void position_is_in_force_when_it_is_committed(void **state)
     assert_int_equal(f->replicated.positions.count, 0);
     assert_false(replicated_apply(&f->replicated, 2));
     assert_int_equal(stored_position(f), 5);
-    append(f, ENTRY_POSITIONS, NULL, 0);
-    assert_null(replicated_check(f->entry, NULL));
+    append(f, ENTRY_POSITIONS, nullptr, 0);
+    assert_null(replicated_check(f->entry, nullptr));
     assert_int_equal(stored_position(f), 5);
     assert_false(replicated_apply(&f->replicated, 3));
     assert_int_equal(f->replicated.positions.count, 0);
@@ -549,5 +549,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             snapshot_with_bad_positions_or_a_later_configuration_is_refused, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

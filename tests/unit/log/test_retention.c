@@ -138,5 +138,5 @@ int main(void)
         cmocka_unit_test(smaller_log_of_known_size_gets_all_the_room_that_it_needs_at_once),
         cmocka_unit_test(entries_that_a_member_lacks_are_kept_while_there_is_room),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

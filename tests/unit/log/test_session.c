@@ -174,9 +174,9 @@ static void unnamed_session_belongs_to_one_owner(void **state)
     struct session_log *f = *state;
     uint64_t mine = append_registration(f, "", 3);
     uint64_t other = append_registration(f, "", 4);
-    assert_int_equal(sessions_named(&f->sessions, NULL, 0, 3)->id, mine);
-    assert_int_equal(sessions_named(&f->sessions, NULL, 0, 4)->id, other);
-    assert_null(sessions_named(&f->sessions, NULL, 0, 5));
+    assert_int_equal(sessions_named(&f->sessions, nullptr, 0, 3)->id, mine);
+    assert_int_equal(sessions_named(&f->sessions, nullptr, 0, 4)->id, other);
+    assert_null(sessions_named(&f->sessions, nullptr, 0, 5));
 }
 
 static void decoded_table_equals_the_encoded_one(void **state)
@@ -232,20 +232,20 @@ static void invalid_session_records_are_refused(void **state)
     entry_begin(m);
     put_register(m, "a", 9, 1, 12345); /* The id is not the position of the record. */
     entry_seal(m->entry, &m->header);
-    assert_string_equal(sessions_check(m->entry, NULL), "an invalid registration");
+    assert_string_equal(sessions_check(m->entry, nullptr), "an invalid registration");
     entry_begin(m);
     put_register(m, "a", 0, 1, 0); /* There is no owner. */
     entry_seal(m->entry, &m->header);
-    assert_string_equal(sessions_check(m->entry, NULL), "an invalid registration");
+    assert_string_equal(sessions_check(m->entry, nullptr), "an invalid registration");
     entry_begin(m);
     put_refused(m, 9, 1, 0);
     entry_seal(m->entry, &m->header);
-    assert_string_equal(sessions_check(m->entry, NULL), "an invalid refusal");
+    assert_string_equal(sessions_check(m->entry, nullptr), "an invalid refusal");
     entry_begin(m);
     struct record_header record = {.bytes = 8, .kind = RECORD_REGISTER};
     put_record(m, &record, "eight by");
     entry_seal(m->entry, &m->header);
-    assert_string_equal(sessions_check(m->entry, NULL), "a registration with a wrong length");
+    assert_string_equal(sessions_check(m->entry, nullptr), "a registration with a wrong length");
 }
 
 /* Random sessions. The leader notes their records itself, and the follower reads them from
@@ -303,7 +303,7 @@ static void assert_same_tables(const struct session_log *a, const struct session
 static void leader_and_follower_have_the_same_table(void **state)
 {
     struct session_log *leader = *state;
-    void *other_state = NULL;
+    void *other_state = nullptr;
     assert_int_equal(session_log_setup(&other_state), 0);
     struct session_log *follower = other_state;
     struct writers writers = {0};
@@ -370,5 +370,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(leader_and_follower_have_the_same_table, session_log_setup,
                                         session_log_teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -144,7 +144,7 @@ static void assert_same_session(struct session_log *a, struct session_log *b, ui
 static void replica_with_a_later_log_start_has_all_sessions_after_they_are_restated(void **state)
 {
     struct session_log *log = *state;
-    void *other_state = NULL;
+    void *other_state = nullptr;
     assert_int_equal(setup(&other_state), 0);
     struct session_log *late = other_state;
     uint64_t ids[200];
@@ -166,11 +166,11 @@ static void replica_with_a_later_log_start_has_all_sessions_after_they_are_resta
     while (sessions_restore_index(&log->sessions) <= begin_index) {
         /* Clients continue between two of these entries. */
         append_records(log, ids[100], 1 + entries, 1);
-        sessions_append(&late->sessions, log->builder.entry, NULL);
+        sessions_append(&late->sessions, log->builder.entry, nullptr);
         append_end(log, ids[101 + entries]);
-        sessions_append(&late->sessions, log->builder.entry, NULL);
+        sessions_append(&late->sessions, log->builder.entry, nullptr);
         assert_true(commit_restated(log, begin_index) <= SESSIONS_RESTATED_MAX);
-        sessions_append(&late->sessions, log->builder.entry, NULL);
+        sessions_append(&late->sessions, log->builder.entry, nullptr);
         sessions_commit(&late->sessions, log->builder.index);
         entries++;
     }
@@ -222,12 +222,12 @@ static void invalid_restated_sessions_are_refused(void **state)
     builder->header.body_bytes = records.bytes;
     builder->header.session_record_count = 1;
     entry_seal(builder->entry, &builder->header);
-    assert_string_equal(sessions_check(builder->entry, NULL), "an invalid restated session");
+    assert_string_equal(sessions_check(builder->entry, nullptr), "an invalid restated session");
     entry_begin(builder);
     struct record_header record = {.kind = RECORD_ENDED, .session = id, .sequence = 1};
     put_record(builder, &record, "");
     entry_seal(builder->entry, &builder->header);
-    assert_string_equal(sessions_check(builder->entry, NULL), "an invalid end of a session");
+    assert_string_equal(sessions_check(builder->entry, nullptr), "an invalid end of a session");
 }
 
 static void truncation_of_a_large_table_touches_only_the_sessions_with_notes(void **state)
@@ -288,5 +288,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(invalid_restated_sessions_are_refused, setup,
                                         session_log_teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -16,7 +16,7 @@
 static int setup(void **state)
 {
     *state = calloc(1, sizeof(struct session_table));
-    return *state == NULL ? -1 : 0;
+    return *state == nullptr ? -1 : 0;
 }
 
 static int teardown(void **state)
@@ -77,9 +77,9 @@ static void sessions_are_found_while_others_are_added_and_removed(void **state)
     for (uint32_t step = 0; step < STEPS; step++) {
         uint64_t id = 1 + prng_below(&prng, IDS - 1);
         struct session *session = session_table_find(table, id);
-        assert_int_equal(session != NULL, is_present[id]);
+        assert_int_equal(session != nullptr, is_present[id]);
         assert_ptr_equal(find_by_name(table, id), session);
-        if (session != NULL) {
+        if (session != nullptr) {
             assert_int_equal(session->id, id);
             assert_int_equal(table->restore_index[session - table->slots], 7 * id);
             session_table_remove(table, session);
@@ -135,7 +135,7 @@ static void copy_finds_the_same_sessions(void **state)
     session_table_copy(copy, table);
     for (uint64_t id = 1; id <= 300; id++) {
         const struct session *session = session_table_find(copy, id);
-        assert_int_equal(session != NULL, id != 5);
+        assert_int_equal(session != nullptr, id != 5);
         assert_ptr_equal(find_by_name(copy, id), session);
         assert_null(session_table_find(copy, 1000 + id));
     }
@@ -153,5 +153,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(order_of_use_survives_removals, setup, teardown),
         cmocka_unit_test_setup_teardown(copy_finds_the_same_sessions, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -71,7 +71,8 @@ static void mana_card_is_selected_by_its_mac_address(void **state)
     root_folder_put(CARD "/net/lo/address", "02:00:00:00:00:0a\n");
     root_folder_put(CARD "/net/absent0/address", "02:00:00:00:00:0b\n");
     assert_int_equal(check("pci:" BDF), -EBUSY);
-    assert_true(strstr(fault.text, "arg=mac=") != NULL && strstr(fault.text, "force") == NULL);
+    assert_true(strstr(fault.text, "arg=mac=") != nullptr &&
+                strstr(fault.text, "force") == nullptr);
     assert_int_equal(check("pci:" BDF ",arg=mac=02:00:00:00:00:0B"), 0);
     assert_int_equal(check("pci:" BDF ",arg=mac=02:00:00:00:00:0c"), -EBUSY);
     assert_int_equal(check("pci:" BDF ",arg=mac=02:00:00:00:00:0a"), -EBUSY);
@@ -120,7 +121,8 @@ static void cloud_cards_get_generic_xdp_with_a_remedy(void **state)
     struct interface card = {"e", .driver = "gve", .mtu = 3000, .tx_queues = 4, .tx_queues_max = 4};
     assert_string_equal(xdp_mode_expect(&card, &features, false).remedy, "ethtool -L e rx 2 tx 2");
     card.tx_queues = 2;
-    assert_string_equal(xdp_mode_expect(&card, NULL, false).remedy, "ip link set dev e mtu 1500");
+    assert_string_equal(xdp_mode_expect(&card, nullptr, false).remedy,
+                        "ip link set dev e mtu 1500");
     (void)snprintf(card.driver, sizeof card.driver, "ena");
     assert_false(xdp_mode_expect(&card, &features, false).is_generic);
     card.mtu = 9001;
@@ -199,5 +201,5 @@ int main(void)
         cmocka_unit_test(cloud_cards_get_generic_xdp_with_a_remedy),
         cmocka_unit_test(port_is_mute_if_it_gets_packets_and_sends_none),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -561,5 +561,5 @@ int main(void)
         cmocka_unit_test_setup(replies_are_limited_for_each_kind_of_request, endpoint_new),
         cmocka_unit_test_setup(random_packets_stay_within_their_buffer, endpoint_new),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

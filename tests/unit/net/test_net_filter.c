@@ -195,5 +195,5 @@ int main(void)
         cmocka_unit_test(packet_filter_drops_only_what_the_endpoint_drops),
         cmocka_unit_test(filter_of_the_most_groups_fits_the_default_memory_of_a_socket),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -233,5 +233,5 @@ int main(void)
         cmocka_unit_test(each_verdict_has_its_own_counter),
         cmocka_unit_test(builder_asserts_the_payload_size),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -112,5 +112,5 @@ int main(void)
         cmocka_unit_test(parser_ignores_a_payload_shorter_than_its_type),
         cmocka_unit_test(parser_reads_nothing_behind_a_short_message),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -39,7 +39,7 @@ static void valid_spec_is_parsed(void **state)
         assert_int_equal(spec.kind, cases[i].spec.kind);
         assert_string_equal(spec.device, cases[i].spec.device);
         assert_int_equal(spec.queue, cases[i].spec.queue);
-        assert_int_equal(spec.has_queue, strstr(cases[i].text, ",q=") != NULL);
+        assert_int_equal(spec.has_queue, strstr(cases[i].text, ",q=") != nullptr);
         assert_string_equal(spec.arguments, cases[i].spec.arguments);
         assert_int_equal(spec.mtu, cases[i].spec.mtu);
         assert_int_equal(spec.force, cases[i].spec.force);
@@ -122,7 +122,7 @@ static void port_of_a_client_is_read_as_typed(void **state)
         enum nic_kind kind;
         uint32_t ipv4;
     } cases[] = {
-        {NULL, "", NIC_UDP},
+        {nullptr, "", NIC_UDP},
         {" \r\n", "", NIC_UDP},
         {" MemIF: /run/Link\r\n", "/run/Link", NIC_MEMIF, 0xc612fffe},
         {"vhost:v,address=10.0.0.9", "v", NIC_VHOST, 0x0a000009},
@@ -181,5 +181,5 @@ int main(void)
         cmocka_unit_test(port_of_a_client_is_read_as_typed),
         cmocka_unit_test(wrong_port_of_a_client_is_rejected),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -67,5 +67,5 @@ int main(void)
         cmocka_unit_test(using_too_much_exceeds_the_budget_and_idling_restores_it),
         cmocka_unit_test(the_budget_is_bounded_in_both_directions),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

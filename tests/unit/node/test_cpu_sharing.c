@@ -96,5 +96,5 @@ int main(void)
         cmocka_unit_test(under_a_quota_the_loops_never_separate),
         cmocka_unit_test(the_loops_share_a_cpu_only_under_a_concurrent_load),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -16,7 +16,7 @@ static void spin_mode_never_yields_or_sleeps(void **state)
 {
     (void)state;
     struct idle idle;
-    idle_init(&idle, IDLE_SPIN, NULL, 0, false);
+    idle_init(&idle, IDLE_SPIN, nullptr, 0, false);
     for (uint64_t i = 0; i < 100; i++) {
         idle_step(&idle, START_NS + i * IDLE_BUSY_NS, 0, false, UINT64_MAX);
     }
@@ -28,7 +28,7 @@ static void yield_mode_yields_only_after_an_empty_poll(void **state)
 {
     (void)state;
     struct idle idle;
-    idle_init(&idle, IDLE_YIELD, NULL, 0, false);
+    idle_init(&idle, IDLE_YIELD, nullptr, 0, false);
     for (uint64_t i = 0; i < 100; i++) {
         idle_step(&idle, START_NS + i, i % 2 == 0, false, UINT64_MAX);
     }
@@ -309,7 +309,7 @@ static void no_pause_is_detected_if_the_kernel_does_not_count_waits(void **state
 static void
 begin_limited(struct idle *idle, enum idle_mode mode, bool exclusive_core, uint32_t quota, int cpu)
 {
-    idle_init(idle, mode, NULL, 0, exclusive_core);
+    idle_init(idle, mode, nullptr, 0, exclusive_core);
     cpu_budget_init(&idle->budget, 2, quota);
     idle_share_cpu(idle, cpu);
     (void)pause_machine(idle, START_NS, 0);
@@ -365,7 +365,7 @@ static void time_spent_outside_the_loop_is_no_pause(void **state)
     for (uint32_t i = 0; i < 4; i++) {
         idle_step(&idle, now_ns, 0, false, UINT64_MAX);
         now_ns += LATE_NS;
-        idle_resume(&idle, NULL);
+        idle_resume(&idle, nullptr);
         /* After work the next step may take any time. */
         idle_step(&idle, now_ns, 1, true, UINT64_MAX);
         now_ns += LATE_NS;
@@ -408,7 +408,7 @@ static void a_clock_that_runs_backwards_fails_an_assertion(void **state)
 {
     (void)state;
     struct idle idle;
-    idle_init(&idle, IDLE_SPIN, NULL, 0, false);
+    idle_init(&idle, IDLE_SPIN, nullptr, 0, false);
     idle_step(&idle, START_NS, 1, false, UINT64_MAX);
     expect_assert_failure(idle_step(&idle, START_NS - 1, 0, false, UINT64_MAX));
 }
@@ -497,7 +497,7 @@ static void auto_spends_no_quota_on_spinning_without_clients(void **state)
 static void begin_node(struct idle *idle, uint32_t cpu_count, bool exclusive_core)
 {
     has_rival = false;
-    idle_init(idle, IDLE_AUTO, NULL, 0, exclusive_core);
+    idle_init(idle, IDLE_AUTO, nullptr, 0, exclusive_core);
     idle->ownership.preemptions = virtual_preemptions();
     cpu_budget_init(&idle->budget, 2, CPU_BUDGET_NONE);
     idle_avoid_waste(idle, cpu_count);
@@ -512,7 +512,7 @@ static bool sleeps_after(struct idle *idle, uint32_t count, uint64_t commit_ns, 
     idle_note_commit(idle, commit_ns);
     for (uint32_t i = 0; i < 4 * count; i++) {
         now_ns += i % 4 == 0 ? gap_ns : commit_ns / 3;
-        idle_resume(idle, NULL);
+        idle_resume(idle, nullptr);
         idle_step(idle, now_ns, 1, true, UINT64_MAX);
     }
     const uint64_t wait_count = idle->wait_count;
@@ -566,7 +566,7 @@ static void loop_that_has_not_asked_for_it_never_sleeps_through_waits(void **sta
     (void)state;
     struct idle idle;
     begin_waiting(&idle);
-    idle_set_fds(&idle, NULL, 0);
+    idle_set_fds(&idle, nullptr, 0);
     assert_false(sleeps_after(&idle, 100, 1000000, 5000000));
 }
 
@@ -574,7 +574,7 @@ static void auto_does_not_yield_after_a_heartbeat(void **state)
 {
     (void)state;
     struct idle idle;
-    idle_init(&idle, IDLE_AUTO, NULL, 0, false);
+    idle_init(&idle, IDLE_AUTO, nullptr, 0, false);
     idle_step(&idle, START_NS, 1, false, UINT64_MAX);
     idle_step(&idle, START_NS + IDLE_SPIN_NS - 1, 0, false, UINT64_MAX);
     assert_int_equal(idle.yield_count, 0);
@@ -614,5 +614,5 @@ int main(void)
         cmocka_unit_test(loop_that_has_not_asked_for_it_never_sleeps_through_waits),
         cmocka_unit_test(auto_does_not_yield_after_a_heartbeat),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -114,5 +114,5 @@ int main(void)
         cmocka_unit_test(step_down_names_its_cause_also_after_the_limit_has_delayed_it),
         cmocka_unit_test_setup(change_of_members_is_printed_once, start),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

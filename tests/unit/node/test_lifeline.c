@@ -299,7 +299,7 @@ static uint64_t pause_after(enum service service)
     now_ns = max_u64(follower.due_ns, now_ns);
     assert_false(step(&follower));
     assert_int_equal(poll(&(struct pollfd){listener.fd, POLLIN, 0}, 1, PATIENCE_MS), 1);
-    int fd = accept(listener.fd, NULL, NULL);
+    int fd = accept(listener.fd, nullptr, nullptr);
     const struct linger linger = {.l_onoff = service == SERVICE_RESETS};
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof linger), 0);
     if (service == SERVICE_WAITS) {
@@ -377,5 +377,5 @@ int main(void)
             sockets_are_released_before_a_port_although_lower_descriptors_are_free, open_both,
             close_both),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

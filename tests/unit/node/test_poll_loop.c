@@ -144,7 +144,7 @@ static void start(void)
 static void nap(uint64_t ns)
 {
     struct timespec time = {.tv_nsec = (long)ns};
-    (void)nanosleep(&time, NULL);
+    (void)nanosleep(&time, nullptr);
 }
 
 /* Wait until each task of the set was polled `count` more times. */
@@ -230,7 +230,7 @@ static bool probe_leads(const void *context)
 /* How often the leader is polled in an iteration in which each of three tasks does `work`. */
 static uint64_t leader_polls_with(uint32_t work)
 {
-    (void)setup(NULL);
+    (void)setup(nullptr);
     struct poll_loop_set *set = &loop.sets[0];
     set->task_count = 3;
     for (uint32_t i = 0; i < set->task_count; i++) {
@@ -368,9 +368,9 @@ static void memory_is_sealed_once_everything_is_open(void **state)
 static void a_cpu_is_own_only_if_no_other_loop_and_no_disk_may_use_it(void **state)
 {
     (void)state;
-    assert_true(poll_loop_cpu_is_own(0, false, NULL));
-    assert_false(poll_loop_cpu_is_own(0, true, NULL));
-    assert_false(poll_loop_cpu_is_own(-1, false, NULL));
+    assert_true(poll_loop_cpu_is_own(0, false, nullptr));
+    assert_false(poll_loop_cpu_is_own(0, true, nullptr));
+    assert_false(poll_loop_cpu_is_own(-1, false, nullptr));
     static const struct disk_device disks[] = {
         {.queue_count = 1, .interrupt_cpu = 1},
         {.queue_count = 1, .interrupt_cpu = 0},
@@ -401,5 +401,5 @@ int main(void)
         cmocka_unit_test_setup(memory_is_sealed_once_everything_is_open, setup),
         cmocka_unit_test(a_cpu_is_own_only_if_no_other_loop_and_no_disk_may_use_it),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -145,5 +145,5 @@ int main(void)
         cmocka_unit_test(a_cpu_that_does_not_exist_is_refused),
         cmocka_unit_test(the_kernel_counts_how_long_a_thread_waits),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

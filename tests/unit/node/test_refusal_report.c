@@ -52,5 +52,5 @@ int main(void)
         cmocka_unit_test(log_that_keeps_filling_prints_two_lines_in_an_interval),
         cmocka_unit_test(flood_prints_one_line_of_each_kind_in_an_interval),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

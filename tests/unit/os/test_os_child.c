@@ -24,7 +24,7 @@ static int start_script(const char *script, const char *messages)
 {
     int output[2];
     assert_int_equal(pipe(output), 0);
-    struct child_config config = {.argv = (const char *[]){"sh", "-c", script, NULL},
+    struct child_config config = {.argv = (const char *[]){"sh", "-c", script, nullptr},
                                   .messages = messages,
                                   .output = output[1]};
     assert_int_equal(child_start(&child, &config, &fault), 0);
@@ -35,7 +35,7 @@ static int start_script(const char *script, const char *messages)
 static void a_missing_program_is_reported_to_the_caller(void **state)
 {
     (void)state;
-    struct child_config config = {.argv = (const char *[]){"thole-no-such-program", NULL}};
+    struct child_config config = {.argv = (const char *[]){"thole-no-such-program", nullptr}};
     assert_int_equal(child_start(&child, &config, &fault), -ENOENT);
     assert_non_null(strstr(fault.text, "cannot start thole-no-such-program"));
     assert_true(child_has_ended(&child));
@@ -51,7 +51,7 @@ static void a_closed_folder_in_path_does_not_hide_that_a_program_is_missing(void
     assert_int_equal(chmod(folder, 0), 0);
     pid_t user = fork();
     if (user == 0) {
-        struct child_config config = {.argv = (const char *[]){"thole-no-such-program", NULL}};
+        struct child_config config = {.argv = (const char *[]){"thole-no-such-program", nullptr}};
         bool may_search = geteuid() == 0 && setuid(NOBODY) != 0; /* In a user namespace. */
         bool prepared = may_search || setenv("PATH", folder, 1) == 0;
         _exit(prepared && child_start(&child, &config, &fault) == -ENOENT ? 0 : 1);
@@ -80,7 +80,7 @@ static void the_fault_has_the_exit_code_and_the_last_lines_as_plain_text(void **
 static void a_child_that_ignores_sigterm_is_killed_with_its_own_children(void **state)
 {
     (void)state;
-    int output = start_script("trap '' TERM; sleep 600 & echo; wait", NULL);
+    int output = start_script("trap '' TERM; sleep 600 & echo; wait", nullptr);
     assert_int_equal(read(output, text, sizeof text), 1);
     assert_int_equal(getpgid(child.pid), child.pid);
     child_stop(&child, 1000000);
@@ -93,7 +93,7 @@ static void a_paused_child_ends_by_sigterm_although_the_parent_ignores_it(void *
 {
     (void)state;
     (void)signal(SIGTERM, SIG_IGN);
-    int output = start_script("exec sleep 600", NULL);
+    int output = start_script("exec sleep 600", nullptr);
     (void)signal(SIGTERM, SIG_DFL);
     assert_false(child_is_stopped(&child));
     child_signal(&child, SIGSTOP);
@@ -109,7 +109,7 @@ static void a_child_inherits_no_other_descriptor(void **state)
 {
     (void)state;
     assert_int_equal(dup2(STDERR_FILENO, 50), 50);
-    int output = start_script("test -e /proc/self/fd/2 && test ! -e /proc/self/fd/50", NULL);
+    int output = start_script("test -e /proc/self/fd/2 && test ! -e /proc/self/fd/50", nullptr);
     assert_true(child_wait(&child, PATIENCE_NS));
     assert_true(child_has_succeeded(&child));
     assert_int_equal(close(output), 0);
@@ -125,5 +125,5 @@ int main(void)
         cmocka_unit_test(a_paused_child_ends_by_sigterm_although_the_parent_ignores_it),
         cmocka_unit_test(a_child_inherits_no_other_descriptor),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

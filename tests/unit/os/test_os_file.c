@@ -19,7 +19,7 @@ static char text[32];
 static int enter_folder(void **state)
 {
     (void)state;
-    return mkdtemp(folder) == NULL || chdir(folder) != 0;
+    return mkdtemp(folder) == nullptr || chdir(folder) != 0;
 }
 
 static int remove_folder(void **state)

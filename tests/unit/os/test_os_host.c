@@ -104,5 +104,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(firmware_shows_a_guest_on_arm, root_folder_make,
                                         root_folder_remove),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

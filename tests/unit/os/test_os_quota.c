@@ -164,5 +164,5 @@ int main(void)
             room_is_the_least_that_a_limit_leaves_beside_anonymous_memory, root_folder_make,
             root_folder_remove),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -109,7 +109,7 @@ int core_teardown(void **state)
 {
     (void)state;
     free(core.raft);
-    core.raft = NULL;
+    core.raft = nullptr;
     return 0;
 }
 
@@ -223,7 +223,7 @@ void core_drain(void)
 
 const struct raft_effect *core_effect(enum raft_effect_kind kind)
 {
-    const struct raft_effect *found = NULL;
+    const struct raft_effect *found = nullptr;
 
     for (uint32_t i = 0; i < core.effect_count; i++) {
         if (core.effects[i].kind == kind) {
@@ -235,7 +235,7 @@ const struct raft_effect *core_effect(enum raft_effect_kind kind)
 
 const struct raft_message *core_sent(enum raft_message_kind kind, uint8_t to)
 {
-    const struct raft_message *found = NULL;
+    const struct raft_message *found = nullptr;
 
     for (uint32_t i = 0; i < core.effect_count; i++) {
         const struct raft_effect *effect = &core.effects[i];
@@ -412,10 +412,10 @@ void core_lead(void)
     assert_true(raft_is_leader(core.raft));
     core_drain();
     const struct raft_effect *create = core_effect(RAFT_EFFECT_CREATE_ENTRY);
-    if (create != NULL) {
+    if (create != nullptr) {
         struct raft_configuration first = create->create.configuration;
         bool is_first = create->create.what == RAFT_CREATE_FIRST_CONFIGURATION;
-        assert_int_equal(core_propose(is_first ? &first : NULL), RAFT_ACCEPTED);
+        assert_int_equal(core_propose(is_first ? &first : nullptr), RAFT_ACCEPTED);
         core_settle();
     }
 }

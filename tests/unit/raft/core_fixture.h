@@ -29,7 +29,7 @@ struct core {
 extern struct core core;
 
 /* One test of a program's list. */
-#define CORE_TEST(test, setup) ((struct CMUnitTest){#test, test, setup, core_teardown, NULL})
+#define CORE_TEST(test, setup) ((struct CMUnitTest){#test, test, setup, core_teardown, nullptr})
 
 /* Set-ups: a cluster of this many voters. Node 1 starts in term 2 with the entries (1,1), (1,2) and
  * (2,3), and knows of no leader. */
@@ -70,7 +70,7 @@ void core_lose_time(uint64_t ns); /* The node does not run meanwhile, and does n
 void core_drain(void);
 /* The same, and complete every write until nothing is due. The effects of all drains are kept. */
 void core_settle(void);
-/* The last one of that kind, or NULL. */
+/* The last one of that kind, or nullptr. */
 const struct raft_effect *core_effect(enum raft_effect_kind kind);
 const struct raft_message *core_sent(enum raft_message_kind kind, uint8_t to);
 uint32_t core_count(enum raft_effect_kind kind);

@@ -69,7 +69,7 @@ static void change_is_refused_until_the_new_quorum_has_caught_up(void **state)
     (void)state;
     core_lead_and_commit();
     uint64_t old_index = raft_last(core.raft).index;
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     for (uint32_t i = 0; i < 30; i++) {
         core_elapse(HEARTBEAT_NS);
         core_settle();
@@ -236,5 +236,5 @@ int main(void)
         CORE_TEST(voter_campaigns_although_an_only_voter_reports_its_removal, core_three_nodes),
         CORE_TEST(proven_removal_holds_when_one_voter_remains, core_three_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

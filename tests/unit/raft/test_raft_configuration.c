@@ -13,7 +13,7 @@ static void first_entry_waits_for_the_store_ids_of_all_voters(void **state)
     assert_true(raft_is_leader(core.raft));
     core_drain();
     assert_null(core_effect(RAFT_EFFECT_CREATE_ENTRY));
-    assert_int_equal(core_propose(NULL), RAFT_REFUSED);
+    assert_int_equal(core_propose(nullptr), RAFT_REFUSED);
     core_elapse(HEARTBEAT_NS);
     core_drain();
     struct raft_message ack = core_ack(core_sent(RAFT_APPEND, 3), true, 0);
@@ -43,7 +43,7 @@ static void first_entry_commits_only_on_every_voter(void **state)
     assert_int_equal(raft_commit_index(core.raft), 0);
     assert_false(raft_bootstrapped(core.raft));
     assert_false(raft_accepts_proposals(core.raft));
-    assert_int_equal(core_propose(NULL), RAFT_REFUSED);
+    assert_int_equal(core_propose(nullptr), RAFT_REFUSED);
     core_acknowledge(3, 1);
     assert_int_equal(raft_commit_index(core.raft), 1);
     assert_true(raft_accepts_proposals(core.raft));
@@ -224,5 +224,5 @@ int main(void)
         CORE_TEST(configuration_waits_until_an_entry_of_the_term_is_committed, core_three_nodes),
         CORE_TEST(leader_outside_of_the_configuration_commits_it_and_steps_down, core_three_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

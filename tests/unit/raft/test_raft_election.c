@@ -504,5 +504,5 @@ int main(void)
         CORE_TEST(vote_request_is_ignored_while_a_leader_is_heard, core_three_nodes),
         CORE_TEST(leader_ignores_vote_requests, core_three_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -204,7 +204,7 @@ static bool follows_leader(void)
 {
     static uint64_t token = 1000;
     hear_leader(token++);
-    return core_sent(RAFT_APPEND_REPLY, LEADER) != NULL;
+    return core_sent(RAFT_APPEND_REPLY, LEADER) != nullptr;
 }
 
 /* The leader is silent, and node 2 has got this node's pre-vote. */
@@ -314,7 +314,7 @@ static void first_round_asks_a_voter_that_has_refused_again_and_later_rounds_do_
         core_receive(&refusal);
         core_elapse(HEARTBEAT_NS);
         core_drain();
-        assert_int_equal(core_sent(RAFT_PRE_VOTE, 2) != NULL, round == 0);
+        assert_int_equal(core_sent(RAFT_PRE_VOTE, 2) != nullptr, round == 0);
         core_elapse(ELECTION_MAX_NS);
         core_drain();
     }
@@ -339,5 +339,5 @@ int main(void)
         CORE_TEST(pre_candidate_with_a_quorum_ignores_the_leader, start),
         CORE_TEST(first_round_asks_a_voter_that_has_refused_again_and_later_rounds_do_not, start),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -29,7 +29,7 @@ static void entry_is_held_only_with_the_last_voter_and_does_not_commit(void **st
 {
     (void)state;
     core_lead_and_commit();
-    propose(NULL);
+    propose(nullptr);
     for (uint8_t node = 2; node <= 5; node++) {
         assert_int_equal(raft_held_index(core.raft), COMMITTED);
         report_held(node);
@@ -43,10 +43,10 @@ static void only_voter_holds_nothing(void **state)
     (void)state;
     core_time_out();
     core_settle();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_settle();
     assert_true(raft_accepts_configurations(core.raft));
-    propose(NULL);
+    propose(nullptr);
     assert_int_equal(raft_held_index(core.raft), raft_last(core.raft).index - 1);
 }
 
@@ -59,7 +59,7 @@ static void removed_leader_is_no_second_voter(void **state)
     core_lead_and_commit();
     core_acks(COMMITTED);
     propose_change((struct raft_change){RAFT_REMOVE, 1});
-    propose(NULL);
+    propose(nullptr);
     report_held(2);
     const struct raft_message append = core_heartbeat(2);
     core_answer(&append, true, COMMITTED + 1);
@@ -73,7 +73,7 @@ static void nothing_is_held_under_an_uncommitted_configuration(void **state)
     core_lead_and_commit();
     core_acks(COMMITTED);
     propose_change((struct raft_change){RAFT_REMOVE, 3});
-    propose(NULL);
+    propose(nullptr);
     report_held(2);
     assert_int_equal(raft_held_index(core.raft), COMMITTED);
 }
@@ -82,7 +82,7 @@ static void nothing_is_held_before_the_first_commit_of_a_term(void **state)
 {
     (void)state;
     core_lead();
-    propose(NULL);
+    propose(nullptr);
     report_held(2);
     report_held(3);
     assert_true(raft_held_index(core.raft) < COMMITTED);
@@ -97,7 +97,7 @@ static void learner_need_not_hold_an_entry(void **state)
         const struct raft_message append = core_heartbeat(node);
         core_answer(&append, true, COMMITTED + 1);
     }
-    propose(NULL);
+    propose(nullptr);
     report_held(2);
     report_held(3);
     assert_int_equal(raft_held_index(core.raft), COMMITTED + 2);
@@ -107,7 +107,7 @@ static void restart_of_a_voter_voids_its_report(void **state)
 {
     (void)state;
     core_lead_and_commit();
-    propose(NULL);
+    propose(nullptr);
     report_held(2);
     const struct raft_message append = core_heartbeat(2);
     struct raft_message restarted = core_ack(&append, true, COMMITTED);
@@ -122,11 +122,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CORE_TEST(entry_is_held_only_with_the_last_voter_and_does_not_commit, core_five_nodes),
         CORE_TEST(only_voter_holds_nothing, core_one_node),
-        CORE_TEST(removed_leader_is_no_second_voter, NULL),
+        CORE_TEST(removed_leader_is_no_second_voter, nullptr),
         CORE_TEST(nothing_is_held_under_an_uncommitted_configuration, core_three_nodes),
         CORE_TEST(nothing_is_held_before_the_first_commit_of_a_term, core_three_nodes),
         CORE_TEST(learner_need_not_hold_an_entry, core_three_nodes),
         CORE_TEST(restart_of_a_voter_voids_its_report, core_three_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -138,5 +138,5 @@ int main(void)
         CORE_TEST(snapshot_replaces_the_configuration, core_behind),
         CORE_TEST(node_does_not_campaign_for_another_store_that_a_snapshot_names, core_behind),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

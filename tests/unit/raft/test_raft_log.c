@@ -123,7 +123,7 @@ static void commit_index_only_rises_and_is_reported_once(void **state)
         assert_int_equal(raft_commit_index(core.raft), steps[i].commit);
         const struct raft_effect *commit = core_effect(RAFT_EFFECT_COMMIT);
         assert_int_equal(core_count(RAFT_EFFECT_COMMIT), steps[i].commit > applied);
-        if (commit != NULL) {
+        if (commit != nullptr) {
             assert_true(commit->commit.index > applied);
             applied = commit->commit.index;
         }
@@ -601,7 +601,7 @@ static void recovered_log_knows_no_terms_below_the_floor(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CORE_TEST(recovered_log_knows_no_terms_below_the_floor, NULL),
+        CORE_TEST(recovered_log_knows_no_terms_below_the_floor, nullptr),
         CORE_TEST(follower_appends_the_entry_after_its_last, follower),
         CORE_TEST(known_entry_changes_nothing, follower),
         CORE_TEST(entry_from_a_leader_of_an_older_term_is_refused, follower),
@@ -634,5 +634,5 @@ int main(void)
         CORE_TEST(node_does_not_campaign_for_another_store_that_its_log_names, core_three_nodes),
         CORE_TEST(malformed_configurations_fail_an_assertion, follower),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -231,5 +231,5 @@ int main(void)
         CORE_TEST(acknowledgements_carry_a_threshold_that_was_met_in_this_term,
                   core_with_threshold),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

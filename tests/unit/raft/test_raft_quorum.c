@@ -128,5 +128,5 @@ int main(void)
         cmocka_unit_test(value_of_all_voters_is_the_lowest_of_both_halves),
         cmocka_unit_test(id_out_of_range_fails_an_assertion),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

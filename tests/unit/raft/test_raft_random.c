@@ -218,7 +218,7 @@ static void propose(struct run *run, uint8_t id)
     if (c->nodes[id].up && raft_accepts_proposals(c->nodes[id].raft) &&
         run->proposals < PROPOSALS_MAX) {
         run->proposals++;
-        (void)!cluster_propose(c, id, NULL);
+        (void)!cluster_propose(c, id, nullptr);
     }
 }
 
@@ -555,8 +555,8 @@ int main(int argc, char **argv)
         cmocka_unit_test_teardown(cluster_stays_safe_and_recovers_from_random_faults, print_seed)};
 
     if (argc > 1) {
-        first_seed = strtoull(argv[1], NULL, 10);
-        seed_count = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
+        first_seed = strtoull(argv[1], nullptr, 10);
+        seed_count = argc > 2 ? strtoull(argv[2], nullptr, 10) : 1;
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -152,7 +152,7 @@ static void read_is_refused_until_an_entry_of_the_own_term_is_committed(void **s
     core_grant(RAFT_VOTE, 2);
     assert_true(raft_is_leader(core.raft));
     assert_int_equal(request_read(), RAFT_REFUSED); /* Its first entry is not in the log. */
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_settle();
     assert_int_equal(request_read(), RAFT_REFUSED); /* It is not committed. */
     core_acks(4);
@@ -183,7 +183,7 @@ static void only_voter_confirms_reads_alone(void **state)
 {
     (void)state;
     core_campaign(); /* Its own vote elects it. */
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     assert_int_equal(request_read(), RAFT_REFUSED);
     core_settle();
     assert_int_equal(raft_commit_index(core.raft), 4);
@@ -308,5 +308,5 @@ int main(void)
         CORE_TEST(reads_are_lost_with_the_leadership, core_three_nodes),
         CORE_TEST(reads_are_lost_when_the_node_did_not_run, core_three_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

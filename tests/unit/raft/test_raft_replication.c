@@ -71,7 +71,7 @@ static void leader_commits_without_its_own_disk(void **state)
 {
     (void)state;
     core_lead_and_commit();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_drain(); /* The write never completes. */
     assert_int_equal(raft_durable_index(core.raft), 4);
     core_elapse(HEARTBEAT_NS);
@@ -88,7 +88,7 @@ static void leader_counts_itself_when_its_write_is_durable(void **state)
 {
     (void)state;
     core_lead_and_commit();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_drain();
     struct raft_effect write = *core_effect(RAFT_EFFECT_WRITE_LOG);
     assert_int_equal(write.write_log.first_index, 5);
@@ -107,7 +107,7 @@ static void only_voter_commits_when_its_write_is_durable(void **state)
     core_prepare(1);
     core_start();
     core_campaign();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_drain();
     core_state_durable();
     core_log_durable(1, 3);
@@ -198,7 +198,7 @@ static void matched_probe_begins_the_stream_after_it(void **state)
 {
     (void)state;
     core_lead();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     struct raft_message append = core_heartbeat(2);
     assert_id(append.append.prev, 2, 3);
     core_answer(&append, true, 1);
@@ -322,8 +322,8 @@ static void leader_neither_truncates_nor_overwrites_its_log(void **state)
 {
     (void)state;
     core_lead_and_commit();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_settle();
     /* Entries and an APPEND of an earlier leader, and mismatches. */
     for (uint64_t index = 1; index <= 7; index++) {
@@ -353,7 +353,7 @@ static void leader_neither_truncates_nor_overwrites_its_log(void **state)
         assert_int_equal(raft_entry_term(core.raft, index), terms[index - 1]);
     }
     assert_int_equal(raft_commit_index(core.raft), 4);
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     assert_id(raft_last(core.raft), 3, 7);
 }
 
@@ -370,12 +370,12 @@ static void heartbeat_carries_the_commit_index(void **state)
 static void only_a_leader_accepts_proposals(void **state)
 {
     (void)state;
-    assert_int_equal(core_propose(NULL), RAFT_REFUSED);
+    assert_int_equal(core_propose(nullptr), RAFT_REFUSED);
     core_lead();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     assert_id(raft_last(core.raft), 3, 5);
     core_event(RAFT_EVENT_UNHEALTHY);
-    assert_int_equal(core_propose(NULL), RAFT_REFUSED);
+    assert_int_equal(core_propose(nullptr), RAFT_REFUSED);
 }
 
 /* C11, design D10 */
@@ -480,5 +480,5 @@ int main(void)
         CORE_TEST(peer_without_the_last_trimmed_entry_is_behind, core_three_nodes),
         CORE_TEST(restarted_peer_is_behind_only_after_a_new_mismatch, core_three_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

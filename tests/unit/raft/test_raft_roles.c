@@ -149,7 +149,7 @@ static void new_leader_requests_a_noop_until_it_is_proposed(void **state)
     core_elapse(HEARTBEAT_NS);
     core_drain();
     assert_non_null(core_effect(RAFT_EFFECT_CREATE_ENTRY));
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     assert_true(raft_accepts_proposals(core.raft));
     core_elapse(HEARTBEAT_NS);
     core_drain();
@@ -371,5 +371,5 @@ int main(void)
         CORE_TEST(drain_returns_0_when_nothing_is_due, core_three_nodes),
         CORE_TEST(drain_continues_after_a_full_array, core_five_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

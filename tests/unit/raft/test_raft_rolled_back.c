@@ -50,7 +50,7 @@ static void acknowledgements_of_a_rolled_back_peer_do_not_count(void **state)
     (void)state;
     roll_back();
     assert_int_equal(raft_rolled_back(core.raft), set_of(2));
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     acknowledge(2, 2, 5);
     assert_int_equal(raft_commit_index(core.raft), 4);
     assert_true(raft_replication(core.raft, 2).active); /* It still gets what it lacks. */
@@ -198,7 +198,7 @@ static void restarted_peer_is_readmitted_when_it_has_caught_up(void **state)
     acknowledge(3, 1, 4);
     assert_int_equal(raft_rolled_back(core.raft), 0);
     assert_int_equal(raft_counters(core.raft)->readmitted, 1);
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_settle();
     acknowledge(2, 3, 5);
     assert_int_equal(raft_commit_index(core.raft), 5);
@@ -208,7 +208,7 @@ static void restarted_peer_is_not_readmitted_before_it_has_caught_up(void **stat
 {
     (void)state;
     roll_back();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_settle();
     acknowledge(2, 3, 0);
     acknowledge(3, 1, 4);
@@ -422,7 +422,7 @@ static bool answers_pre_vote_of_node_3(uint64_t incarnation)
     request.kind = RAFT_PRE_VOTE;
     reply_as(incarnation, request);
     core_settle();
-    return core_sent(RAFT_PRE_VOTE_REPLY, 3) != NULL;
+    return core_sent(RAFT_PRE_VOTE_REPLY, 3) != nullptr;
 }
 
 /* The copy of its disk is several starts old. */
@@ -545,5 +545,5 @@ int main(void)
                   core_three_nodes),
         CORE_TEST(peer_whose_threshold_is_below_a_trimmed_entry_is_rolled_back, core_three_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

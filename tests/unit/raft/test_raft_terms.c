@@ -165,5 +165,5 @@ int main(void)
         cmocka_unit_test(logs_of_figure_7_match_after_few_probes),
         cmocka_unit_test(wrong_use_fails_an_assertion),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -31,7 +31,7 @@ static void order_waits_until_every_entry_is_committed(void **state)
 {
     (void)state;
     core_lead_and_commit();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_transfer(2);
     core_elapse(HEARTBEAT_NS);
     core_settle();
@@ -55,7 +55,7 @@ static void order_waits_for_the_leaders_own_disk(void **state)
     core_elapse(HEARTBEAT_NS);
     core_settle();
     struct raft_message reply = core_ack(core_sent(RAFT_APPEND, 2), true, 5);
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_drain();
     core_transfer(2);
     core_receive(&reply);
@@ -121,7 +121,7 @@ static void transfer_fails_after_one_election_timeout(void **state)
         assert_true(core.now_ns < begin_ns + ELECTION_MAX_NS);
         core_time_out();
         core_drain();
-        if (core_sent(RAFT_APPEND, 3) != NULL) {
+        if (core_sent(RAFT_APPEND, 3) != nullptr) {
             core_acknowledge(3, 4);
         }
     }
@@ -129,7 +129,7 @@ static void transfer_fails_after_one_election_timeout(void **state)
     assert_true(raft_is_leader(core.raft));
     assert_int_equal(raft_term(core.raft), 3);
     assert_true(raft_accepts_proposals(core.raft));
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     assert_int_equal(raft_counters(core.raft)->transfers_aborted, 1);
     core_elapse(HEARTBEAT_NS);
     core_drain();
@@ -146,7 +146,7 @@ static void target_that_did_not_take_over_is_chosen_last(void **state)
         while (raft_transfer_target(core.raft) != RAFT_NO_NODE) {
             core_time_out();
             core_drain();
-            for (uint8_t id = 2; id <= 5 && core_sent(RAFT_APPEND, 3) != NULL; id++) {
+            for (uint8_t id = 2; id <= 5 && core_sent(RAFT_APPEND, 3) != nullptr; id++) {
                 core_acknowledge(id, 4);
             }
         }
@@ -193,7 +193,7 @@ static void transfer_is_refused_for_each_reason(void **state)
     assert_int_equal(raft_transfer_check(core.raft, 2), RAFT_TRANSFER_TOO_EARLY);
     core_transfer(2);
     assert_int_equal(raft_transfer_target(core.raft), RAFT_NO_NODE);
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     assert_int_equal(raft_transfer_check(core.raft, SELF), RAFT_TRANSFER_NOT_A_VOTER);
     assert_int_equal(raft_transfer_check(core.raft, 9), RAFT_TRANSFER_NOT_A_VOTER);
     core_transfer(9);
@@ -366,7 +366,7 @@ static void leader_with_a_stalled_disk_transfers_leadership(void **state)
 {
     (void)state;
     core_lead_and_commit();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_drain(); /* The write never completes. */
     core_elapse(HEARTBEAT_NS);
     core_drain();
@@ -390,7 +390,7 @@ static void leader_with_a_stalled_disk_steps_down_when_the_transfer_fails(void *
         assert_true(core.now_ns < begin_ns + ELECTION_MAX_NS);
         core_time_out();
         core_drain();
-        if (core_sent(RAFT_APPEND, 3) != NULL) {
+        if (core_sent(RAFT_APPEND, 3) != nullptr) {
             core_acknowledge(3, 4);
         }
     }
@@ -443,5 +443,5 @@ int main(void)
         CORE_TEST(leader_with_a_stalled_disk_steps_down_if_no_voter_has_all_commits,
                   core_three_nodes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -570,5 +570,5 @@ int main(void)
         cmocka_unit_test(scrubbing_continues_behind_long_entries_that_no_node_has),
         cmocka_unit_test(a_pass_repairs_a_damaged_copy_of_the_snapshot),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -55,7 +55,7 @@ static void start_node(struct crowd *crowd, uint32_t node)
         .log_memory_bytes = 2 * LOG_MEMORY_MIN,
         .retention_bytes = crowd->config.retention_bytes,
         .checkpoint_every_bytes = crowd->config.checkpoint_every_bytes,
-        .wall_clock = {wall_offset_ns, NULL},
+        .wall_clock = {wall_offset_ns, nullptr},
         .seed = 5,
     };
     for (uint32_t i = 0; i < config.node_count; i++) {

@@ -249,16 +249,16 @@ static void run_phases(void)
     crowd_close(crowd);
 }
 
-/* Remove the longest iteration from a phase. Returns NULL if the phase has none left. */
+/* Remove the longest iteration from a phase. Returns nullptr if the phase has none left. */
 static const struct iteration *take_longest(enum phase from)
 {
-    struct iteration *longest = NULL;
+    struct iteration *longest = nullptr;
     for (struct iteration *at = iterations; at < iterations + iteration_count; at++) {
-        if (at->phase == from && (longest == NULL || at->shortest_ns > longest->shortest_ns)) {
+        if (at->phase == from && (longest == nullptr || at->shortest_ns > longest->shortest_ns)) {
             longest = at;
         }
     }
-    if (longest != NULL) {
+    if (longest != nullptr) {
         longest->phase = SETUP;
     }
     return longest;
@@ -272,7 +272,7 @@ static void print_longest(void)
         printf("%s\"%s\": {\"longest_ns\": %u, \"numbers\": [%td",
                listed == LONG_RECORDS ? "{" : ",\n", phase_names[listed], at->shortest_ns,
                at - iterations);
-        for (uint32_t i = 1; i < LISTED && (at = take_longest(listed)) != NULL; i++) {
+        for (uint32_t i = 1; i < LISTED && (at = take_longest(listed)) != nullptr; i++) {
             printf(", %td", at - iterations);
         }
         printf("]}");
@@ -284,7 +284,7 @@ int main(int argc, char **argv)
 {
     is_timed = argc == 3 && strcmp(argv[1], "time") == 0;
     if (is_timed) {
-        for (uint64_t runs = strtoull(argv[2], NULL, 10); runs > 0; runs--) {
+        for (uint64_t runs = strtoull(argv[2], nullptr, 10); runs > 0; runs--) {
             run_phases();
         }
         print_longest();
@@ -295,9 +295,9 @@ int main(int argc, char **argv)
         return 2;
     }
     const struct sigaction on_trap = {.sa_handler = count_instruction};
-    assert_int_equal(sigaction(SIGTRAP, &on_trap, NULL), 0);
+    assert_int_equal(sigaction(SIGTRAP, &on_trap, nullptr), 0);
     for (int i = 2; i < argc; i++) {
-        uint64_t number = strtoull(argv[i], NULL, 10);
+        uint64_t number = strtoull(argv[i], nullptr, 10);
         assert_true(number < ITERATIONS_MAX);
         iterations[number].is_counted = true;
     }

@@ -376,5 +376,5 @@ int main(void)
         cmocka_unit_test_setup(request_outlasts_a_full_queue_and_reads_nothing_trimmed, setup),
         cmocka_unit_test_setup(request_that_begins_below_the_start_reads_only_the_rest, setup),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

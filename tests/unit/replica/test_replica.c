@@ -161,7 +161,7 @@ static void check_entry(void *context, uint8_t node, const uint8_t *entry)
 {
     struct world *w = context;
     (void)node;
-    w->corrupt_applied += entry_check(entry, WORLD_CLUSTER) != NULL;
+    w->corrupt_applied += entry_check(entry, WORLD_CLUSTER) != nullptr;
 }
 
 /* A slot may be reused when its entry is durable and committed. The last entries of a deposed
@@ -475,5 +475,5 @@ int main(void)
         cmocka_unit_test(client_that_is_faster_than_the_log_gets_busy),
         cmocka_unit_test(entries_that_wait_for_a_disk_are_written_within_a_small_window),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -177,7 +177,7 @@ static struct nic_address move_behind_the_file(struct world *w)
 /* LEADER gets a frame that MOVING has sent before its move. MOVING is cut off afterwards. */
 static void deliver_late_frame(struct world *w, struct nic_address old)
 {
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     w->net.ports[MOVING - 1].nic.self = old;
     send_pre_vote(w, MOVING - 1, LEADER - 1, WORLD_FIRST_STORE + MOVING - 1);
     w->net.ports[MOVING - 1].nic.self = elsewhere;
@@ -242,7 +242,7 @@ static void late_frames_do_not_let_a_paused_leader_undo_a_move(void **state)
 static bool is_stranger_after_old_machine(struct world *w, uint32_t leader, uint32_t member)
 {
     const uint64_t before = raft_counters(replica_raft(w->replica[leader]))->wrong_store;
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     send_pre_vote(w, member, leader, 99);
     isolate(w, member);
     world_run(w, 10);
@@ -425,5 +425,5 @@ int main(void)
         cmocka_unit_test(old_machine_makes_no_stranger_of_a_member_that_is_heard),
         cmocka_unit_test(replacement_gets_the_frames_although_its_old_machine_is_heard),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

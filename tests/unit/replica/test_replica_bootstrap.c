@@ -93,7 +93,7 @@ static void cluster_of_one_accepts_no_appends_while_others_count_it_as_a_member(
     w->net.context = w;
     world_run_by(w, PATIENCE, STEP_NS);
     uint64_t committed = status_of(w, 0).commit_index;
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(append(w, 0, 1), WIRE_BUSY);
     raft_set outsiders = dispute_of(w, 0).outsiders;
@@ -123,7 +123,7 @@ static void cluster_of_one_with_a_record_lets_other_nodes_wait_to_be_added(void 
     w->net.context = w;
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(append(w, 0, 1), WIRE_OK);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(append(w, 0, 2), WIRE_OK);
     assert_int_equal(dispute_of(w, 0).outsiders, 0);
@@ -174,7 +174,7 @@ static void first_start_waits_for_a_silent_voter_unless_its_log_was_never_opened
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(append(w, leader, 1), WIRE_OK);
     assert_int_equal(status_of(w, 2).last_index, 0);
-    w->net.lose = NULL; /* It starts, and has the store id that the first entry names. */
+    w->net.lose = nullptr; /* It starts, and has the store id that the first entry names. */
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(status_of(w, 2).commit_index, status_of(w, leader).commit_index);
     assert_int_equal(world_ask_status(w, leader).strangers, 0);
@@ -232,7 +232,7 @@ static void node_that_joins_late_starts_no_second_log_with_a_wiped_node(void **s
     isolated = kept;
     w->net.lose = lose_one;
     world_run_by(w, PATIENCE, STEP_NS); /* The other two elect a leader. */
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(status_of(w, kept).role, RAFT_LEADER);
     assert_true(status_of(w, kept).commit_index > committed);
@@ -317,5 +317,5 @@ int main(void)
         cmocka_unit_test(empty_nodes_neither_lead_nor_begin_a_log_without_the_permission),
         cmocka_unit_test(permission_that_ends_within_the_founding_delay_begins_no_log),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -152,5 +152,5 @@ int main(void)
         cmocka_unit_test(slices_describe_one_entry_while_sessions_change),
         cmocka_unit_test(checkpoint_that_is_too_large_is_not_encoded),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

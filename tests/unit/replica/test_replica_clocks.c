@@ -26,7 +26,7 @@ static uint64_t stamp(struct world *w)
     for (uint32_t i = 0; fill_until(w, 1, WIRE_BUSY) == 0; i++) {
         assert_true(i < 200); /* Less than three heartbeats. */
     }
-    replica_on_apply(leader, NULL, NULL);
+    replica_on_apply(leader, nullptr, nullptr);
     return time_ns;
 }
 
@@ -363,5 +363,5 @@ int main(void)
         cmocka_unit_test(follower_with_larger_segments_expires_with_its_leader),
         cmocka_unit_test(follower_with_larger_segments_expires_what_its_leader_has_trimmed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

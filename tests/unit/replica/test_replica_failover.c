@@ -64,5 +64,5 @@ int main(void)
         cmocka_unit_test(most_failovers_take_one_election_timeout_and_none_takes_three),
         cmocka_unit_test(new_leader_answers_the_last_recent_request_of_a_client_once_more),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

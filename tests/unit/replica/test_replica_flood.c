@@ -163,5 +163,5 @@ int main(void)
         cmocka_unit_test(flood_of_other_frames_keeps_no_entry_open),
         cmocka_unit_test(entry_leaves_at_once_after_a_burst_that_has_emptied_the_port),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

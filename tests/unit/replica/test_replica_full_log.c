@@ -67,7 +67,7 @@ static void restart_without_frames(struct world *w)
     w->net.lose = lose_all;
     world_run(w, 3);
     world_restart(w, 0);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
 }
 
 static void trim_and_append(struct world *w, uint64_t before)
@@ -345,5 +345,5 @@ int main(void)
         cmocka_unit_test(new_retention_frees_a_log_without_any_reserve),
         cmocka_unit_test(sixteen_readers_take_no_room_from_records),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

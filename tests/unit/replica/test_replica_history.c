@@ -245,7 +245,7 @@ static bool believes_denial(struct entry_id last)
     assert_int_equal(nic_tx_burst(&w->net.ports[leader].nic, &send, 1), 1);
     run_ms(w, 10);
     bool believes = status_of(w, follower).is_diverged;
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     append(w, (struct history){1, 8, 0});
     check_in_step(w);
     assert_true(serves_reads(w, follower));
@@ -279,5 +279,5 @@ int main(void)
         cmocka_unit_test(true_answer_undoes_a_forged_one),
         cmocka_unit_test(leader_with_an_empty_log_has_no_other_history),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

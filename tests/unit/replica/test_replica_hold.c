@@ -333,5 +333,5 @@ int main(void)
         cmocka_unit_test(archiver_frees_a_full_follower_that_the_quorum_needs),
         cmocka_unit_test(archiver_frees_a_full_follower_that_a_new_leader_needs),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

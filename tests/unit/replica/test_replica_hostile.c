@@ -342,7 +342,7 @@ static void vote_threshold_that_no_disk_can_store_is_not_adopted(void **state)
     uint8_t bytes[FRAME_BYTES_MAX];
     struct nic_send send = {
         .to = w->net.ports[node].nic.self, .head = bytes, .head_bytes = wire_encode(&frame, bytes)};
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     assert_int_equal(nic_tx_burst(&w->net.ports[leader].nic, &send, 1), 1);
     for (uint32_t i = 0; i < 100; i++) {
         poll(w, node);
@@ -407,7 +407,7 @@ static void member_without_an_address_gets_no_frames(void **state)
     struct raft_configuration configuration = *raft_configuration(raft);
     configuration.voters |= 1ull << 9;
     configuration.members[configuration.member_count++] = (struct raft_member){9, 1234};
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     configuration_send(w, leader, node, &configuration);
     w->net.lose = count;
     for (uint32_t i = 0; i < 2000; i++) {
@@ -431,5 +431,5 @@ int main(void)
         cmocka_unit_test(member_without_an_address_gets_no_frames),
         cmocka_unit_test(valid_frame_after_garbage_is_answered_by_the_same_poll),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -68,5 +68,5 @@ int main(void)
         cmocka_unit_test(member_with_ipv6_moves_only_within_that_family),
         cmocka_unit_test(client_reports_the_longest_address_of_a_node),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

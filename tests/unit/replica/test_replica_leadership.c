@@ -275,7 +275,7 @@ static void transfer_requested_by_a_client_makes_the_named_node_leader(void **st
     assert_int_equal(w->transfer_reply.leader, old + 1);
     assert_int_equal(world_ask_transfer(w, old, to), RAFT_TRANSFER_IN_PROGRESS);
     assert_int_equal(w->transfer_reply.to, to);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     world_run(w, 3000);
     assert_int_equal(world_leader(w), to - 1);
     assert_int_equal(world_ask_transfer(w, old, to), RAFT_TRANSFER_NOT_LEADER);
@@ -468,5 +468,5 @@ int main(void)
         cmocka_unit_test(leader_with_half_its_ring_not_durable_steps_down),
         cmocka_unit_test(follower_that_stops_accepts_no_more_entries),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

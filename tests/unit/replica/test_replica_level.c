@@ -353,5 +353,5 @@ int main(void)
         cmocka_unit_test(upgrade_that_would_remove_a_member_is_refused),
         cmocka_unit_test(node_finds_a_peer_whose_version_is_too_old_until_that_restarts),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -350,5 +350,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(learner_whose_damage_hides_later_members_is_not_led,
                                         open_with_a_learner, close_world),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

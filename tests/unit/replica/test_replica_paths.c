@@ -159,5 +159,5 @@ int main(void)
         cmocka_unit_test(healed_path_is_reached_for_a_client_that_asks_afterwards),
         cmocka_unit_test(pause_of_the_node_does_not_count),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

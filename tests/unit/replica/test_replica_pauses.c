@@ -134,5 +134,5 @@ int main(void)
         cmocka_unit_test(leader_stays_while_all_nodes_pause),
         cmocka_unit_test(every_node_tells_the_idle_policy_that_commits_are_slow),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

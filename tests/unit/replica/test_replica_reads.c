@@ -198,5 +198,5 @@ int main(void)
         cmocka_unit_test(stream_that_retention_overtakes_gets_trimmed),
         cmocka_unit_test(damage_that_a_stream_finds_is_repaired_and_then_read),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

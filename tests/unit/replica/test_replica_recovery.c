@@ -152,7 +152,7 @@ static void repair_gives_up_an_entry_that_was_never_committed(void **state)
     page_move(w, isolated, end, page, DISK_READ);
     page[1000] ^= 1;
     page_move(w, isolated, end, page, DISK_WRITE);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     world_restart(w, 0);
     world_run_by(w, 3000, WORLD_MS);
     assert_int_equal(replica_counters(w->replica[isolated])->mends_given_up, 1);
@@ -197,7 +197,7 @@ static void a_node_whose_first_entry_is_damaged_reports_no_level(void **state)
     world_restart(w, 0);
     assert_true(world_ask_status(w, isolated).faulty);
     assert_int_equal(report_number(world_ask_report(w, isolated), REPORT_level), 0);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     world_run_by(w, 1000, WORLD_MS);
     assert_int_not_equal(report_number(world_ask_report(w, isolated), REPORT_level), 0);
     world_close(w);
@@ -254,5 +254,5 @@ int main(void)
         cmocka_unit_test(a_node_whose_first_entry_is_damaged_reports_no_level),
         cmocka_unit_test(a_new_leader_reports_no_vote_threshold_before_its_first_commit),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

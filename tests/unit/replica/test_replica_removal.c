@@ -79,5 +79,5 @@ int main(void)
         cmocka_unit_test(voter_finds_a_leader_whose_removal_is_uncommitted),
         cmocka_unit_test(node_repeats_a_report_as_committed_only_if_it_has_several_voters),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

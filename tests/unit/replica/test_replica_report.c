@@ -80,7 +80,7 @@ static void leader_reports_for_how_long_nothing_has_committed(void **state)
         world_send_record(w, leader, i, 100);
         world_run_by(w, 1000, WORLD_MS);
         assert_in_range(sum_of(w, REPORT_commit_stalled_ns) / WORLD_MS, 990, 1001);
-        w->net.lose = NULL;
+        w->net.lose = nullptr;
         assert_int_equal(settled_leader(w), leader);
     }
     w->net.lose = lose_entries; /* The first entry of a term has no records. */
@@ -101,7 +101,7 @@ static void restarted_leader_reports_that_earlier_entries_are_not_yet_committed(
     world_restart(w, 0);
     world_run_by(w, 1000, WORLD_MS);
     assert_int_equal(sum_of(w, REPORT_commit_inherited), 1);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     (void)settled_leader(w);
     assert_int_equal(sum_of(w, REPORT_commit_inherited), 0);
     world_close(w);
@@ -177,7 +177,7 @@ static void session_is_listed_only_when_its_id_is_committed(void **state)
     w->net.lose = lose_entries;
     open_names(w, 2);
     assert_int_equal(list_sessions(w, leader), 1);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     assert_int_equal(list_sessions(w, settled_leader(w)), 2);
 
     world_restart(w, 0); /* The next leader does not know what is committed. */
@@ -186,7 +186,7 @@ static void session_is_listed_only_when_its_id_is_committed(void **state)
     assert_int_equal(list_sessions(w, leader), -1);
     assert_int_equal(settled_leader(w), leader);
     assert_int_equal(list_sessions(w, leader), -1); /* Time does not tell it either. */
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     assert_int_equal(list_sessions(w, settled_leader(w)), 2);
     world_close(w);
 }
@@ -267,5 +267,5 @@ int main(void)
         cmocka_unit_test(isolated_leader_lists_no_positions),
         cmocka_unit_test(concurrent_lists_share_a_round_and_get_one_reply_each),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

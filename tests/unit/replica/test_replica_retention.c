@@ -155,5 +155,5 @@ int main(void)
         cmocka_unit_test(raise_keeps_the_retention_without_a_lost_voter_and_stores_no_age),
         cmocka_unit_test(raise_keeps_the_retention_that_the_log_has),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -183,5 +183,5 @@ int main(void)
         cmocka_unit_test(loop_that_polls_before_it_sleeps_has_had_its_full_iteration),
         cmocka_unit_test(stop_between_two_commits_begins_the_transfer_in_the_next_iteration),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

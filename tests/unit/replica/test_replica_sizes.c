@@ -314,5 +314,5 @@ int main(void)
         cmocka_unit_test(large_log_of_unknown_size_does_not_delay_trims_for_a_small_one),
         cmocka_unit_test(voter_with_a_full_log_starts_it_exactly_where_its_peers_do),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

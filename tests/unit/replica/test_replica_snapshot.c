@@ -170,5 +170,5 @@ int main(void)
         cmocka_unit_test(parts_of_two_leaders_make_one_snapshot_of_the_first_level),
         cmocka_unit_test(damaged_log_is_replaced_when_a_majority_has_trimmed_the_entry),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -85,7 +85,7 @@ static void new_leader_accepts_no_record_before_a_quorum_reports_its_space(void 
     world_run(w, 100);
     world_send_record(w, 0, 2000, 100);
     world_run(w, 10);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     check_in_step(w);
     assert_int_equal(world_leader(w), 0);
     assert_int_equal(status_of(w, 0).log_end_offset, end_offset);
@@ -107,7 +107,7 @@ static void leader_that_stops_before_any_report_of_space_hands_over(void **state
     world_run(w, 100);
     assert_true(raft_is_leader(replica_raft(w->replica[0])));
     replica_stop(w->replica[0]);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     world_run(w, 1000);
     assert_in_range(world_leader(w), 1, WORLD_NODES - 1);
     world_close(w);
@@ -358,5 +358,5 @@ int main(void)
         cmocka_unit_test(a_full_log_has_room_for_elections),
         cmocka_unit_test(any_number_of_elections_leaves_room_for_a_leader_that_trims),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

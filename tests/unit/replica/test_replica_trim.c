@@ -232,7 +232,7 @@ static void voter_with_a_full_log_discards_nothing_while_no_node_leads(void **st
     world_run_by(w, 1000, WORLD_MS);
     assert_true(status_of(w, 0).log_start_position > 0);
     assert_int_equal(status_of(w, 1).log_start_position, 0);
-    w->net.lose = NULL;
+    w->net.lose = nullptr;
     world_run_by(w, 3000, WORLD_MS);
     check_in_step(w);
     world_close(w);
@@ -251,5 +251,5 @@ int main(void)
         cmocka_unit_test(leader_that_filled_its_log_as_a_follower_trims),
         cmocka_unit_test(voter_with_a_full_log_discards_nothing_while_no_node_leads),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

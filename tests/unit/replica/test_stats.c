@@ -404,5 +404,5 @@ int main(void)
         cmocka_unit_test(main_list_has_only_the_counters_of_released_versions),
         cmocka_unit_test(every_fact_is_in_the_list_that_check_fetches),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

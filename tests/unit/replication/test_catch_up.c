@@ -526,5 +526,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(voter_that_waits_for_the_rate_has_no_deficit, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -519,5 +519,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             leader_reports_an_unreadable_page_and_waits_before_it_reads_again, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -234,5 +234,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(follower_ignores_a_probe_of_another_stream_or_term, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

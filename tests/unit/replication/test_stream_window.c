@@ -296,5 +296,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(frame_that_outlasts_the_patience_doubles_it, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

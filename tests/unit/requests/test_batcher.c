@@ -184,7 +184,7 @@ static void fragment_with_another_head_does_not_get_the_bytes_of_a_held_request(
     struct wire_frame open = {.header = {.kind = WIRE_OPEN, .from_store = 9}};
     batcher_fixture_receive(f, &open);
     struct wire_frame frame = request(f, records, 8);
-    uint64_t session = sessions_named(&f->sessions, NULL, 0, 9)->id;
+    uint64_t session = sessions_named(&f->sessions, nullptr, 0, 9)->id;
     memcpy(records, &(struct record_header){.bytes = 8, .session = session, .sequence = 2},
            RECORD_HEADER_BYTES);
     frame.request.session = session;
@@ -253,5 +253,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(lost_leadership_discards_the_open_entry_and_pending_replies,
                                         batcher_setup, batcher_teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -63,14 +63,14 @@ static void send_small(struct batcher_fixture *f, uint32_t client, uint32_t byte
     send_fragments(f, client, 0, 1);
 }
 
-/* One iteration of a leader. Returns the header of its entry, or NULL. */
+/* One iteration of a leader. Returns the header of its entry, or nullptr. */
 static const struct entry_header *iterate(struct batcher_fixture *f)
 {
     batcher_begin_iteration(&f->batcher);
     (void)!batcher_release(&f->batcher, &f->context);
     (void)outbox_flush(&f->outbox);
     if (!batcher_is_open(&f->batcher)) {
-        return NULL;
+        return nullptr;
     }
     batcher_fixture_seal(f);
     batcher_drain(f, true);
@@ -312,7 +312,7 @@ static void invalid_batch_takes_no_offset_and_frees_its_buffer(void **state)
     struct batcher_fixture *f = *state;
     requests[0].request.record_count = 2;
     send_fragments(f, 0, 0, FRAGMENTS);
-    while (iterate(f) != NULL) {
+    while (iterate(f) != nullptr) {
         assert_int_equal(f->log.next_offset, 0);
     }
     assert_no_frame(f);
@@ -349,5 +349,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(invalid_batch_takes_no_offset_and_frees_its_buffer, setup,
                                         batcher_teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -37,7 +37,7 @@ static uint64_t open_session(struct batcher_fixture *f, uint64_t client)
         f, &(struct wire_frame){.header = {.kind = WIRE_OPEN, .from_store = client}});
     batcher_fixture_seal(f);
     batcher_drain(f, true);
-    return sessions_named(&f->sessions, NULL, 0, client)->id;
+    return sessions_named(&f->sessions, nullptr, 0, client)->id;
 }
 
 static int setup(void **state)
@@ -160,5 +160,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             node_that_accepts_no_requests_leaves_the_end_of_the_log_alone, setup, batcher_teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

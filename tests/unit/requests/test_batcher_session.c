@@ -424,5 +424,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(entry_at_its_limit_of_session_records_is_sealed_first,
                                         batcher_setup, batcher_teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -109,7 +109,7 @@ static void fill_smallest_table(struct batcher_fixture *f)
 static uint64_t session_of(struct batcher_fixture *f, uint64_t owner)
 {
     const struct session *session = sessions_named(&f->sessions, (const uint8_t *)"", 0, owner);
-    return session == NULL ? 0 : session->id;
+    return session == nullptr ? 0 : session->id;
 }
 
 static void assert_open_is_busy(struct batcher_fixture *f, const char *name)
@@ -224,5 +224,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(large_table_keeps_idle_sessions_until_it_is_crowded,
                                         batcher_setup, batcher_teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

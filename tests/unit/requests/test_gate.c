@@ -316,5 +316,5 @@ int main(void)
         cmocka_unit_test(steady_overlap_learns_that_the_disks_have_become_faster),
         cmocka_unit_test(gate_measures_disks_anew_that_have_become_a_little_faster),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -255,5 +255,5 @@ int main(void)
         cmocka_unit_test(gathering_outlasts_two_odd_rounds_but_not_three),
         cmocka_unit_test(clients_that_fill_several_entries_end_the_gathering),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

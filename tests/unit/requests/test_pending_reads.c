@@ -207,7 +207,7 @@ static void only_voter_answers_a_linearizable_read_at_once(void **state)
 {
     struct fixture *f = *state;
     core_campaign();
-    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    assert_int_equal(core_propose(nullptr), RAFT_ACCEPTED);
     core_settle();
     send_read(f, linearizable);
     assert_int_equal(serve(f), 1);
@@ -415,5 +415,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(read_of_a_log_that_has_not_begun_is_refused, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

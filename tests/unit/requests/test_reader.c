@@ -443,5 +443,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             record_that_is_trimmed_before_or_during_its_disk_read_gets_trimmed, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

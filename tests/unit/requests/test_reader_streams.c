@@ -473,5 +473,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(blocks_of_a_long_read_that_waits_are_urgent_and_sequential,
                                         setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

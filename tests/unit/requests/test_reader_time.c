@@ -125,5 +125,5 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(trim_that_overtakes_a_search_is_reported, setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -38,11 +38,11 @@ static bool hold(struct client_request request, uint64_t now_ns)
 {
     struct staging_request *staged =
         staging_begin(&staging, &request, request.head.first_sequence > 1, now_ns);
-    if (staged != NULL) {
+    if (staged != nullptr) {
         staging_make_ready(&staging, staged);
         assert_ptr_equal(staging_find(&staging, &request), staged);
     }
-    return staged != NULL;
+    return staged != nullptr;
 }
 
 static void first_requests_keep_slots_and_come_first(void **state)
@@ -55,7 +55,7 @@ static void first_requests_keep_slots_and_come_first(void **state)
         }
     }
     assert_in_range(staging.count, 2000, 2048);
-    for (uint64_t last = 1; staging_next(&staging) != NULL; staging_serve_next(&staging)) {
+    for (uint64_t last = 1; staging_next(&staging) != nullptr; staging_serve_next(&staging)) {
         assert_in_range(staging_next(&staging)->request.head.first_sequence, last, last + 1);
         last = staging_next(&staging)->request.head.first_sequence;
     }
@@ -123,5 +123,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(paced_request_keeps_its_slot_against_those_that_are_ahead,
                                         setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

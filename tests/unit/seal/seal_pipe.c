@@ -36,11 +36,11 @@ int main(int count, char **arguments)
     host->keys.encrypts = strcmp(arguments[3], "encrypted") == 0;
     seal_host_restart(host);
     datagram.from = datagram.to = world.hosts[is_node ? SEAL_WORLD_NODES : 0].port.self;
-    while (fgets(line, sizeof line, stdin) != NULL) {
+    while (fgets(line, sizeof line, stdin) != nullptr) {
         datagram.bytes = (uint32_t)(strcspn(line, "\n") - 2) / 2;
         for (size_t i = 0; i < datagram.bytes; i++) {
             const char digits[] = {line[2 + 2 * i], line[3 + 2 * i], '\0'};
-            datagram.data[i] = (uint8_t)strtoul(digits, NULL, 16);
+            datagram.data[i] = (uint8_t)strtoul(digits, nullptr, 16);
         }
         if (line[0] == 's') {
             seal_host_send(host, &datagram);

@@ -47,7 +47,7 @@ static void a_lost_hello_is_repeated_at_the_deadline_and_given_up_at_last(void *
     while (seal_deadline_ns(client->layer) != UINT64_MAX) {
         assert_true(seal_deadline_ns(client->layer) > world.now_ns);
         world.now_ns = seal_deadline_ns(client->layer);
-        (void)seal_host_receive(client, NULL);
+        (void)seal_host_receive(client, nullptr);
         for (; in_flight() > 0; repeats++) {
             assert_memory_equal(take(WIRE_HELLO).data, hello.data, hello.bytes);
         }
@@ -67,7 +67,7 @@ static void a_client_spares_a_restarted_node_and_awaits_its_late_welcome(void **
     uint32_t refused = 0;
     for (uint32_t i = 0; i < 80; i++) {
         world.now_ns += 100000000;
-        (void)seal_host_receive(client, NULL);
+        (void)seal_host_receive(client, nullptr);
         if (i < 40 || i % 20 == 0) {
             send_frame(client, node, WIRE_STATUS);
         }
@@ -235,7 +235,7 @@ static void a_flood_of_hellos_is_limited_and_delays_no_peer(void **state)
         node->inbox = flood;
         node->inbox_count = count;
         uint64_t before = counters->hellos_answered;
-        assert_int_equal(seal_host_receive(node, NULL), 1); /* From behind a full burst. */
+        assert_int_equal(seal_host_receive(node, nullptr), 1); /* From behind a full burst. */
         assert_true(counters->hellos_answered <= before + 1);
         world.tail = world.head;
     }
@@ -300,7 +300,7 @@ static void give_worker(struct seal_host *host)
     host->sodium.x25519_base = worker_x25519_base;
     host->sodium.x25519 = worker_x25519;
     seal_host_restart(host);
-    seal_set_worker(host->layer, (struct seal_worker){count_wake, NULL});
+    seal_set_worker(host->layer, (struct seal_worker){count_wake, nullptr});
 }
 
 /* Let the worker compute, and the layer finish what it has computed. */
@@ -313,7 +313,7 @@ static void run_worker(struct seal_host *host)
     seal_compute(host->layer);
     is_worker_running = false;
     do {
-        (void)seal_host_receive(host, NULL);
+        (void)seal_host_receive(host, nullptr);
     } while (seal_deadline_ns(host->layer) <= world.now_ns);
 }
 
@@ -353,8 +353,8 @@ static void a_channel_accepts_nothing_before_its_worker_has_made_its_keys(void *
     give_worker(node);
     assert_int_equal(exchange(client, peer, WIRE_STATUS), 1);
     assert_int_equal(exchange(client, node, WIRE_STATUS), 0);
-    const struct channel *waiting = channel_next(to_seal(node->layer), client->port.self, NULL);
-    struct channel *proven = channel_next(to_seal(client->layer), peer->port.self, NULL);
+    const struct channel *waiting = channel_next(to_seal(node->layer), client->port.self, nullptr);
+    struct channel *proven = channel_next(to_seal(client->layer), peer->port.self, nullptr);
     proven->remote_number = waiting->number;
     memcpy(proven->tx_key, waiting->rx_key, sizeof proven->tx_key);
     struct seal_state *channels = to_seal(client->layer)->state;
@@ -374,7 +374,7 @@ static void a_key_that_is_deleted_while_the_worker_computes_gets_no_channel(void
     seal_set_keys(node->layer, &node->keys);
     run_worker(node);
     assert_int_equal(in_flight(), 0);
-    assert_null(channel_next(to_seal(node->layer), client->port.self, NULL));
+    assert_null(channel_next(to_seal(node->layer), client->port.self, nullptr));
 }
 
 static void hellos_wait_for_a_stalled_worker_and_leave_room_for_own_handshakes(void **state)
@@ -453,5 +453,5 @@ int main(void)
         cmocka_unit_test_setup(a_client_at_the_address_of_a_peer_gets_no_frames_of_raft,
                                reopen_world),
     };
-    return cmocka_run_group_tests(tests, open_world, NULL);
+    return cmocka_run_group_tests(tests, open_world, nullptr);
 }

@@ -142,5 +142,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_client_sends_a_held_frame_only_once, open_world,
                                         close_world),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -69,7 +69,7 @@ static void flip_each_bit(struct seal_host *host, struct datagram *datagram)
 static void exchange_each_length(uint32_t variant)
 {
     choose_variant(variant);
-    if (node->sodium.bulk.expand == NULL) {
+    if (node->sodium.bulk.expand == nullptr) {
         print_message("intel-ipsec-mb is not installed\n");
         skip();
     }
@@ -314,7 +314,7 @@ static void a_channel_leaves_no_key_in_the_ciphers_that_another_takes_over(void 
         seal_host_restart(node);
         struct seal *seal = to_seal(node->layer);
         struct channel *first = add_channel(seal, 0, suites[0]);
-        struct channel *second = NULL;
+        struct channel *second = nullptr;
         for (uint32_t port = 1; port <= SEAL_CIPHERS; port++) {
             second = add_channel(seal, (uint16_t)port, suites[variant % 2]);
         }
@@ -337,14 +337,15 @@ static bool is_not_dumped(const void *address)
     char line[512];
     bool is_inside = false;
     bool is_marked = false;
-    while (fgets(line, sizeof line, maps) != NULL) {
-        char *end = NULL;
+    while (fgets(line, sizeof line, maps) != nullptr) {
+        char *end = nullptr;
         uintptr_t begin = strtoull(line, &end, 16);
         if (*end == '-') {
             is_inside =
-                begin <= (uintptr_t)address && (uintptr_t)address < strtoull(end + 1, NULL, 16);
+                begin <= (uintptr_t)address && (uintptr_t)address < strtoull(end + 1, nullptr, 16);
         }
-        is_marked |= is_inside && strncmp(line, "VmFlags:", 8) == 0 && strstr(line, " dd") != NULL;
+        is_marked |=
+            is_inside && strncmp(line, "VmFlags:", 8) == 0 && strstr(line, " dd") != nullptr;
     }
     (void)fclose(maps);
     return is_marked;
@@ -353,7 +354,7 @@ static bool is_not_dumped(const void *address)
 static void keys_and_channels_are_left_out_of_core_dumps(void **state)
 {
     (void)state;
-    if (madvise(NULL, 0, -1) == 0) {
+    if (madvise(nullptr, 0, -1) == 0) {
         print_message("an emulator ignores madvise()\n");
         skip();
     }
@@ -408,5 +409,5 @@ int main(void)
         cmocka_unit_test_setup(keys_and_channels_are_left_out_of_core_dumps, reopen_world),
         cmocka_unit_test_setup(a_client_touches_only_the_slots_that_it_uses, reopen_world),
     };
-    return cmocka_run_group_tests(tests, open_world, NULL);
+    return cmocka_run_group_tests(tests, open_world, nullptr);
 }

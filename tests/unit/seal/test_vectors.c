@@ -94,5 +94,5 @@ int main(void)
         cmocka_unit_test(a_long_checksum_leaves_them_clean),
         cmocka_unit_test(the_ciphers_of_both_libraries_leave_them_clean),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

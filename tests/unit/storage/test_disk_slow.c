@@ -197,7 +197,7 @@ static void the_seed_determines_which_writes_are_delayed(void **state)
     static uint8_t first[20000];
     static uint8_t other[20000];
     const char *given = getenv("SEED");
-    uint64_t seed = given != NULL ? strtoull(given, NULL, 10) : 1126;
+    uint64_t seed = given != nullptr ? strtoull(given, nullptr, 10) : 1126;
     printf("seed %llu\n", (unsigned long long)seed);
     uint64_t count = choose_writes(seed, first);
     /* The mean is 100, and the standard deviation 10. */
@@ -233,8 +233,8 @@ static void all_who_map_a_file_share_its_settings(void **state)
     char path[] = "/tmp/test-disk-slow-XXXXXX";
     int fd = mkstemp(path);
     assert_true(fd >= 0);
-    struct disk_slow_settings *one = NULL;
-    struct disk_slow_settings *other = NULL;
+    struct disk_slow_settings *one = nullptr;
+    struct disk_slow_settings *other = nullptr;
     struct fault fault = {0};
     assert_int_equal(disk_slow_map(path, &one, &fault), 0);
     assert_int_equal(atomic_load(&one->delay_ns), 0);
@@ -267,5 +267,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_descriptor_wakes_for_a_held_write, set_up, tear_down),
         cmocka_unit_test(all_who_map_a_file_share_its_settings),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -42,31 +42,32 @@ static void device_stack(const char *upper, const char *lower)
     root_folder_link(link, target);
 }
 
-/* What makes a write durable on 8:`minor`. `mount_line`: its line in the mount table, or NULL. */
+/* What makes a write durable on 8:`minor`. `mount_line`: its line in the mount table, or nullptr.
+ */
 static enum durability_means means(uint32_t minor, const char *mount_line)
 {
     static struct filesystem_mount mount;
-    if (mount_line != NULL) {
+    if (mount_line != nullptr) {
         root_folder_put("/proc/self/mountinfo", mount_line);
         assert_true(filesystem_mount_find(root_folder, 28, &mount));
     }
-    durability_find(&found, root_folder, 8, minor, mount_line == NULL ? NULL : &mount);
+    durability_find(&found, root_folder, 8, minor, mount_line == nullptr ? nullptr : &mount);
     return found.means;
 }
 
 static void the_kernels_view_counts_where_a_disk_reports_nothing(void **state)
 {
     (void)state;
-    assert_int_equal(means(0, NULL), DURABILITY_UNKNOWN);
+    assert_int_equal(means(0, nullptr), DURABILITY_UNKNOWN);
     device_put("xda", 0, "write through\n", "0\n");
-    assert_int_equal(means(0, NULL), DURABILITY_WRITE);
+    assert_int_equal(means(0, nullptr), DURABILITY_WRITE);
     file_put("xda", "/queue/write_cache", "write back\n");
-    assert_int_equal(means(0, NULL), DURABILITY_FLUSH);
+    assert_int_equal(means(0, nullptr), DURABILITY_FLUSH);
     assert_string_equal(found.disk, "xda");
     file_put("xda", "/queue/fua", "1\n");
-    assert_int_equal(means(0, NULL), DURABILITY_FUA);
+    assert_int_equal(means(0, nullptr), DURABILITY_FUA);
     file_put("xda", "/queue/write_cache", "");
-    assert_int_equal(means(0, NULL), DURABILITY_UNKNOWN);
+    assert_int_equal(means(0, nullptr), DURABILITY_UNKNOWN);
 }
 
 static void write_through_set_by_hand_does_not_make_a_cache_durable(void **state)
@@ -95,7 +96,7 @@ static void write_through_set_by_hand_does_not_make_a_cache_durable(void **state
     for (uint32_t i = 0; i < sizeof(disks) / sizeof(disks[0]); i++) {
         device_put(disks[i].disk, i, "write through\n", disks[i].fua);
         file_put(disks[i].disk, disks[i].report, disks[i].text);
-        assert_int_equal(means(i, NULL), disks[i].means);
+        assert_int_equal(means(i, nullptr), disks[i].means);
         bool lost = disks[i].means == DURABILITY_NOTHING;
         assert_string_equal(found.stopped_at, lost ? disks[i].disk : "");
         assert_int_equal(found.has_unflushed_virtio, strcmp(disks[i].disk, "vdd") == 0);
@@ -103,7 +104,7 @@ static void write_through_set_by_hand_does_not_make_a_cache_durable(void **state
     device_put("md0", 20, "write through\n", "0\n");
     device_stack("md0", "vdd");
     device_stack("md0", "vde");
-    assert_int_equal(means(20, NULL), DURABILITY_WRITE);
+    assert_int_equal(means(20, nullptr), DURABILITY_WRITE);
     assert_true(found.has_unflushed_virtio);
 }
 
@@ -114,13 +115,13 @@ static void nvme_of_qemu_is_refused_unless_its_cache_is_known_to_be_off(void **s
     struct fault fault = {0};
     device_put("nvme0n1", 0, "write back\n", "1\n");
     file_put("nvme0n1", "/device/model", model);
-    assert_int_equal(means(0, NULL), DURABILITY_NOTHING);
+    assert_int_equal(means(0, nullptr), DURABILITY_NOTHING);
     assert_int_equal(durability_check(&found, "/log", false, &fault), -EOPNOTSUPP);
     assert_non_null(strstr(fault.text, "write-cache=off"));
     assert_int_equal(durability_check(&found, "/log", true, &fault), 0);
     device_put("nvme2n1", 2, "write back\n", "1\n");
     file_put("nvme2n1", "/device/model", "Another NVMe Ctrl\n");
-    assert_int_equal(means(2, NULL), DURABILITY_FUA);
+    assert_int_equal(means(2, nullptr), DURABILITY_FUA);
 }
 
 static void nobarrier_matters_only_with_a_volatile_cache(void **state)
@@ -188,14 +189,14 @@ static void a_flush_must_pass_every_device_of_a_stack(void **state)
     device_stack("dm-0", "md0");
     device_stack("md0", "sda");
     device_stack("md0", "sdb");
-    assert_int_equal(means(0, NULL), DURABILITY_FLUSH);
+    assert_int_equal(means(0, nullptr), DURABILITY_FLUSH);
     assert_string_equal(found.disk, "sdb");
     file_put("md0", "/queue/write_cache", "write through\n");
-    assert_int_equal(means(0, NULL), DURABILITY_NOTHING);
+    assert_int_equal(means(0, nullptr), DURABILITY_NOTHING);
     assert_string_equal(found.disk, "sdb");
     assert_string_equal(found.stopped_at, "md0");
     file_put("sdb", "/device/scsi_disk/0:0:0:0/cache_type", "write through\n");
-    assert_int_equal(means(0, NULL), DURABILITY_WRITE);
+    assert_int_equal(means(0, nullptr), DURABILITY_WRITE);
 }
 
 static void fua_counts_only_if_every_device_above_a_volatile_cache_has_it(void **state)
@@ -209,14 +210,14 @@ static void fua_counts_only_if_every_device_above_a_volatile_cache_has_it(void *
     device_stack("md0", "sda");
     device_stack("md0", "sdb");
     for (uint32_t i = 0; i < 4; i++) {
-        assert_int_equal(means(0, NULL), DURABILITY_FUA);
+        assert_int_equal(means(0, nullptr), DURABILITY_FUA);
         file_put(names[i], "/queue/fua", "0\n");
-        assert_int_equal(means(0, NULL), DURABILITY_FLUSH);
+        assert_int_equal(means(0, nullptr), DURABILITY_FLUSH);
         file_put(names[i], "/queue/fua", "1\n");
     }
     file_put("sdb", "/queue/fua", "0\n");
     file_put("sdb", "/queue/write_cache", "write through\n");
-    assert_int_equal(means(0, NULL), DURABILITY_FUA);
+    assert_int_equal(means(0, nullptr), DURABILITY_FUA);
 }
 
 static void a_cache_that_is_not_flushed_is_refused_unless_it_is_protected(void **state)
@@ -261,5 +262,5 @@ int main(void)
             fua_counts_only_if_every_device_above_a_volatile_cache_has_it, root_folder_make,
             root_folder_remove),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

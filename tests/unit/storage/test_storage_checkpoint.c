@@ -282,5 +282,5 @@ int main(void)
         LOG_TEST(checkpoint_of_discarded_entries_is_ignored),
         LOG_TEST(checkpoint_below_the_start_is_ignored),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -180,7 +180,7 @@ static const char *check_superblock(const struct world *world)
     if (found->epoch > world->observed.epoch + 1) {
         return "4 an epoch that was never requested";
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *check_prefix(struct world *world)
@@ -214,11 +214,11 @@ static const char *check_prefix(struct world *world)
         return "2 recovery returned no snapshot of the start, or a wrong one";
     }
     for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
-        if (found->snapshot_errors[copy] != NULL && world->corrupt_snapshot != 1 + copy) {
+        if (found->snapshot_errors[copy] != nullptr && world->corrupt_snapshot != 1 + copy) {
             return "2 a copy of the start's snapshot is bad, but was never corrupted";
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* What recovery says about a log that is not whole. */
@@ -251,7 +251,7 @@ static const char *check_finding(struct world *world)
             return "3 a known entry was truncated or never written";
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static int recover_once(struct world *world, struct recovery *found, struct fault *fault)
@@ -309,10 +309,10 @@ static enum check check_recovery(struct world *world)
     /* Both structures were zeroed, including their padding. */
     /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison) */
     bool is_same = memcmp(&again, &world->found, sizeof again) == 0;
-    const char *wrong = is_same ? NULL : "4 recovery gave two different results";
+    const char *wrong = is_same ? nullptr : "4 recovery gave two different results";
     world_restore(world);
-    wrong = wrong != NULL ? wrong : check_superblock(world);
-    if (wrong != NULL) {
+    wrong = wrong != nullptr ? wrong : check_superblock(world);
+    if (wrong != nullptr) {
         violated(world, wrong);
         return CHECK_VIOLATED;
     }
@@ -321,12 +321,12 @@ static enum check check_recovery(struct world *world)
                 ? "7 the vote threshold is below a truncated acknowledged entry"
                 : check_prefix(world);
     static alignas(PAGE_BYTES) uint8_t buffer[RECOVER_BUFFER_BYTES];
-    wrong = wrong != NULL ? wrong : walk_check(&world->model.disk, &world->found, buffer);
+    wrong = wrong != nullptr ? wrong : walk_check(&world->model.disk, &world->found, buffer);
     bool healthy = world->found.kind == RECOVER_CLEAN || world->found.kind == RECOVER_TORN;
-    if (wrong == NULL && !healthy) {
+    if (wrong == nullptr && !healthy) {
         wrong = check_finding(world);
     }
-    if (wrong == NULL && healthy && world->acked > world->found.last.index) {
+    if (wrong == nullptr && healthy && world->acked > world->found.last.index) {
         uint64_t evidence_position = world->evidence_position > world->found.truncate_position
                                          ? world->evidence_position
                                          : world->found.truncate_position;
@@ -336,7 +336,7 @@ static enum check check_recovery(struct world *world)
         }
         wrong = "3 a whole log lacks an acknowledged entry";
     }
-    if (wrong != NULL) {
+    if (wrong != nullptr) {
         violated(world, wrong);
         return CHECK_VIOLATED;
     }
@@ -374,7 +374,7 @@ static bool opening_refuses(struct world *world)
     struct recovery found;
     uint64_t writes = world->model.write_count;
     wal_make(world);
-    int result = wal_open(world->wal, WAL_WHOLE, NULL, &found, &fault);
+    int result = wal_open(world->wal, WAL_WHOLE, nullptr, &found, &fault);
     if (result == 0 || fault.code != FAULT_FAILED || world->model.write_count != writes) {
         violated(world, "4 a damaged log was opened or written");
         return false;
@@ -398,7 +398,7 @@ static bool log_open(struct world *world, enum wal_accept accept, const struct e
         world->opening_last = last->index;
         world_save(world);
     }
-    if (wal_open(world->wal, accept, NULL, &found, &fault) != 0) {
+    if (wal_open(world->wal, accept, nullptr, &found, &fault) != 0) {
         world->counts.opens_interrupted++;
         world_crash(world);
         return false;
@@ -657,12 +657,12 @@ int main(int argc, char **argv)
 {
     uint64_t histories = 1500;
     uint64_t seed = 1;
-    const char *only = NULL;
+    const char *only = nullptr;
     for (int i = 1; i + 1 < argc; i += 2) {
         if (strcmp(argv[i], "--histories") == 0) {
-            histories = strtoull(argv[i + 1], NULL, 10);
+            histories = strtoull(argv[i + 1], nullptr, 10);
         } else if (strcmp(argv[i], "--seed") == 0) {
-            seed = strtoull(argv[i + 1], NULL, 10);
+            seed = strtoull(argv[i + 1], nullptr, 10);
         } else if (strcmp(argv[i], "--mix") == 0) {
             only = argv[i + 1];
         } else {
@@ -680,7 +680,7 @@ int main(int argc, char **argv)
     uint64_t violations = 0;
     uint64_t run = 0;
     for (uint32_t i = 0; i < MIX_COUNT; i++) {
-        if (only == NULL || strcmp(only, mixes[i].name) == 0) {
+        if (only == nullptr || strcmp(only, mixes[i].name) == 0) {
             violations += run_mix(&world, &mixes[i], histories, seed);
             run++;
         }

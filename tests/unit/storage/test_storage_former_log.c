@@ -107,7 +107,7 @@ static void a_watermark_page_or_snapshot_reveals_entries_elsewhere(void **state)
                 watermark_encode(&mark, sparse.page);
                 sparse.at = layout_watermark_at(1);
             } else {
-                assert_int_equal(snapshot_encode(sparse.page, &id, &start, NULL, 0), PAGE_BYTES);
+                assert_int_equal(snapshot_encode(sparse.page, &id, &start, nullptr, 0), PAGE_BYTES);
                 sparse.at = LAYOUT_SNAPSHOTS_AT + 37u * SNAPSHOT_SLOT_BYTES;
             }
             assert_int_equal(former_log_find(&sparse.disk, buffer, &former), index > 0);
@@ -135,5 +135,5 @@ int main(void)
         LOG_TEST(a_watermark_page_or_snapshot_reveals_entries_elsewhere),
         LOG_TEST(a_disk_that_was_never_a_log_is_not_read_to_its_end),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

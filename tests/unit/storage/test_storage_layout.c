@@ -312,5 +312,5 @@ int main(void)
         LOG_TEST(an_unreadable_superblock_copy_is_invalid),
         LOG_TEST(the_newest_sequence_counts_even_with_one_copy_and_repair_makes_two),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -416,7 +416,7 @@ static void a_scan_of_a_live_log_does_not_take_an_entry_of_the_next_round(void *
 {
     struct log_fixture *log = *state;
     struct scan scan;
-    const uint8_t *entry = NULL;
+    const uint8_t *entry = nullptr;
     live_scan_init(&scan, log);
     assert_int_equal(scan_next(&scan, &entry), SCAN_ENTRY);
     scan.buffer_bytes = (uint32_t)pages(3);
@@ -432,7 +432,7 @@ static void a_scan_of_a_live_log_continues_when_it_has_grown(void **state)
 {
     struct log_fixture *log = *state;
     struct scan scan;
-    const uint8_t *entry = NULL;
+    const uint8_t *entry = nullptr;
     live_scan_init(&scan, log);
     for (uint64_t index = 1; index <= 6; index++) {
         assert_int_equal(scan_next(&scan, &entry), SCAN_ENTRY);
@@ -539,5 +539,5 @@ int main(void)
         LOG_TEST(damaged_log_with_a_long_bad_tail_has_a_threshold_for_all_of_it),
         LOG_TEST(truncated_file_with_other_bytes_appended_has_a_threshold),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -172,5 +172,5 @@ int main(void)
         LOG_TEST(a_repair_of_an_entry_that_is_not_durable_asserts),
         LOG_TEST(a_hanging_repair_is_the_oldest_write_and_a_failed_one_is_fatal),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

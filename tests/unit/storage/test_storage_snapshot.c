@@ -271,5 +271,5 @@ int main(void)
         LOG_TEST(a_read_returns_the_snapshot_if_one_copy_is_valid),
         LOG_TEST(a_power_cut_during_an_installation_leaves_the_old_log_or_the_new_one),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

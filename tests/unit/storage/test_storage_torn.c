@@ -292,5 +292,5 @@ int main(void)
         LOG_TEST(a_repair_does_not_request_an_interrupted_entry_below_a_bad_page),
         LOG_TEST(a_repair_does_not_request_the_intact_entry_below_a_lost_write),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -550,7 +550,7 @@ static void an_unreadable_page_hides_no_other(void **state)
     assert_true(wal_read_done(log->wal, &cookie));
     assert_int_equal(cookie, 5);
     for (uint32_t i = 0; i < 4; i++) {
-        bool intact = entry_check(bytes + i * PAGE_BYTES, LOG_CLUSTER) == NULL;
+        bool intact = entry_check(bytes + i * PAGE_BYTES, LOG_CLUSTER) == nullptr;
         assert_int_equal(intact, i != 2);
     }
     assert_false(wal_read_done(log->wal, &cookie));
@@ -612,5 +612,5 @@ int main(void)
         LOG_TEST(a_read_is_refused_when_the_queue_is_full),
         LOG_TEST(a_write_waits_for_a_read_of_what_was_truncated_in_its_place),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

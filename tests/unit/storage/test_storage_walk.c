@@ -45,7 +45,7 @@ static void walk_all(struct log_fixture *log)
     log->model.automatic = true;
     assert_int_equal(recover(&log->model.disk, &any, &found, &fault), 0);
     const char *wrong = walk_check(&log->model.disk, &found, buffer);
-    if (wrong != NULL) {
+    if (wrong != nullptr) {
         fail_msg("%s (%s: %s)", wrong, recover_kind_name(found.kind), found.what);
     }
     struct walk walk;
@@ -66,14 +66,14 @@ static const struct walk_item *item_at(uint64_t position)
         }
     }
     fail_msg("no item at %llu", (unsigned long long)position);
-    return NULL;
+    return nullptr;
 }
 
 static void expect_item(uint64_t position, enum walk_status status, const char *why)
 {
     const struct walk_item *item = item_at(position);
     assert_string_equal(walk_status_name(item->status), walk_status_name(status));
-    if (why == NULL) {
+    if (why == nullptr) {
         assert_null(item->why);
     } else {
         assert_non_null(item->why);
@@ -152,7 +152,7 @@ static void a_walk_names_each_kind_of_damage_at_its_place(void **state)
     memcpy(log_page(log, pages(6)), log_page(log, pages(8)), PAGE_BYTES);
     disk_model_unreadable(&log->model, log->geometry.ring_offset + pages(11));
     walk_all(log);
-    expect_item(pages(0), WALK_OK, NULL);
+    expect_item(pages(0), WALK_OK, nullptr);
     expect_item(pages(2), WALK_GARBAGE, "page mark");
     expect_item(pages(3), WALK_REST, "whose first page is missing");
     expect_item(pages(4), WALK_TORN, "never written");
@@ -223,7 +223,7 @@ static void pages_of_an_earlier_generation_are_absent(void **state)
     walk_all(log);
     assert_int_equal(found.kind, RECOVER_DAMAGED);
     expect_item(pages(generation + 2), WALK_TORN, "earlier generation");
-    expect_item(pages(generation + 4), WALK_OK, NULL);
+    expect_item(pages(generation + 4), WALK_OK, nullptr);
 }
 
 static void truncated_entries_are_stale_and_no_damage(void **state)
@@ -274,7 +274,7 @@ static void a_torn_end_is_no_damage(void **state)
     walk_all(log);
     assert_int_equal(found.kind, RECOVER_TORN);
     expect_item(pages(FIXTURE_PAGES), WALK_TORN, "never written");
-    expect_item(pages(FIXTURE_PAGES + 2), WALK_OK, NULL);
+    expect_item(pages(FIXTURE_PAGES + 2), WALK_OK, nullptr);
     assert_false(item_at(pages(FIXTURE_PAGES + 2))->proven);
 }
 
@@ -306,7 +306,7 @@ static void a_walk_shows_what_a_truncated_file_still_has(void **state)
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
     walk_all(log);
     assert_int_equal(found.refused, FAULT_ENVIRONMENT);
-    expect_item(pages(2), WALK_OK, NULL);
+    expect_item(pages(2), WALK_OK, nullptr);
     expect_item(pages(4), WALK_BAD, "the disk cannot read it");
     expect_item(pages(6), WALK_GARBAGE, "the disk cannot read it");
     log->model.disk.bytes = LAYOUT_WATERMARKS_AT; /* Only the superblock is left. */
@@ -393,5 +393,5 @@ int main(void)
         LOG_TEST(a_walk_shows_what_a_truncated_file_still_has),
         LOG_TEST(a_walk_agrees_with_recovery_on_random_damage),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

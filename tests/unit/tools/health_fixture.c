@@ -36,7 +36,7 @@ void judge(struct world *w)
 bool has_note(const struct world *w, const char *part)
 {
     for (uint32_t i = 0; i < w->health.note_count; i++) {
-        if (strstr(w->health.notes[i].text, part) != NULL) {
+        if (strstr(w->health.notes[i].text, part) != nullptr) {
             return true;
         }
     }

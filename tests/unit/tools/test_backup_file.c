@@ -111,7 +111,7 @@ static uint64_t damage_position(const struct fault *fault)
     assert_int_equal(fault->code, FAULT_FAILED);
     assert_non_null(at);
     assert_non_null(strstr(fault->text, "thole backup")); /* The remedy. */
-    return strtoull(at + strlen(words), NULL, 10);
+    return strtoull(at + strlen(words), nullptr, 10);
 }
 
 static void impossible_batch_is_damage(void **state)
@@ -537,5 +537,5 @@ int main(void)
         cmocka_unit_test(restore_id_covers_host_names_as_typed),
         cmocka_unit_test(store_ids_differ_by_node_and_by_restore),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

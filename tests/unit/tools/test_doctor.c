@@ -87,13 +87,13 @@ static const struct doctor_row *row_of(const char *condition)
     abort(); /* fail() does not return, which analyzers do not know. */
 }
 
-/* Judge the facts, and check the severity and, unless NULL, the remedy of a row. */
+/* Judge the facts, and check the severity and, unless nullptr, the remedy of a row. */
 static void expect(const char *condition, enum doctor_severity severity, const char *remedy)
 {
     doctor_judge(&facts, &rows);
     const struct doctor_row *row = row_of(condition);
     assert_string_equal(doctor_severity_name(row->severity), doctor_severity_name(severity));
-    if (remedy != NULL) {
+    if (remedy != nullptr) {
         assert_string_equal(row->remedy, remedy);
     }
     uint32_t counted = 0;
@@ -142,7 +142,7 @@ static void spinning_poller_on_the_disks_cpu_is_a_warning(void **state)
     facts.plan.cpus[0] = 1;
     expect(name, DOCTOR_OK, "");
     facts.plan.cpu_count = 0;
-    expect(name, DOCTOR_WARNING, NULL);
+    expect(name, DOCTOR_WARNING, nullptr);
     static const enum idle_mode others[] = {IDLE_AUTO, IDLE_YIELD, IDLE_BLOCK, IDLE_SLEEP};
     for (uint32_t i = 0; i < 4; i++) {
         facts.plan.idle = others[i];
@@ -158,24 +158,24 @@ static void spinning_poller_only_delays_the_workers_on_its_cpu(void **state)
     facts.plan.idle = IDLE_SPIN;
     facts.plan.cpu_count = 1;
     facts.disk.device.queue_count = 0; /* Multipath NVMe. */
-    expect(name, DOCTOR_WARNING, NULL);
+    expect(name, DOCTOR_WARNING, nullptr);
     facts.disk.device.queue_count = 1;
     facts.plan.cpus[0] = 2;
-    expect(name, DOCTOR_WARNING, NULL); /* A file needs a worker even without a flush. */
+    expect(name, DOCTOR_WARNING, nullptr); /* A file needs a worker even without a flush. */
     facts.disk.is_device = true;
     expect(name, DOCTOR_OK, "");
     facts.disk.device.durability.means = DURABILITY_FUA;
     expect(name, DOCTOR_OK, "");
     facts.disk.device.is_stacked = true; /* The device above may flush all the same. */
-    expect(name, DOCTOR_WARNING, NULL);
+    expect(name, DOCTOR_WARNING, nullptr);
     facts.disk.device.is_stacked = false;
     facts.disk.device.durability.means = DURABILITY_FLUSH;
     facts.plan.cpus[0] = 1;
     facts.disk.device.interrupt_cpu = -1;
-    expect(name, DOCTOR_NOTE, NULL);
+    expect(name, DOCTOR_NOTE, nullptr);
     facts.disk.device.queue_count = 4; /* Each queue interrupts the CPU that uses it. */
-    expect(name, DOCTOR_WARNING, NULL);
-    facts.plan.config = NULL;
+    expect(name, DOCTOR_WARNING, nullptr);
+    facts.plan.config = nullptr;
     expect(name, DOCTOR_WARNING, "thole demo --idle yield");
 }
 
@@ -234,7 +234,7 @@ static void cpu_quota_is_judged_by_what_the_pollers_use(void **state)
     assert_false(has_row(name)); /* As much as the four CPUs have. */
     facts.host.quota.time_us = 170000;
     expect(name, DOCTOR_OK, ""); /* One poller cannot use it up, ... */
-    facts.plan.config = NULL;
+    facts.plan.config = nullptr;
     expect(name, DOCTOR_NOTE, lift); /* ... the two of the demo can, and `auto` sleeps. */
     assert_non_null(strstr(row_of(name)->current, "1.70 CPUs: 170000 us in each 100000 us"));
     facts.plan.idle = IDLE_YIELD;
@@ -280,7 +280,7 @@ static void clocks_are_judged(void **state)
     facts.host.has_nonstop_tsc = false;
     expect("TSC", DOCTOR_WARNING, "");
     (void)snprintf(facts.host.clock, HOST_TEXT_BYTES, "hpet");
-    expect("clock", DOCTOR_WARNING, NULL);
+    expect("clock", DOCTOR_WARNING, nullptr);
     assert_non_null(strstr(row_of("clock")->remedy, "echo tsc"));
     (void)snprintf(facts.host.clock, HOST_TEXT_BYTES, "kvm-clock");
     (void)snprintf(facts.host.clocks, HOST_TEXT_BYTES, "kvm-clock");
@@ -300,7 +300,7 @@ static void arm_gets_no_warning_about_its_own_clock(void **state)
     expect("clock", DOCTOR_OK, "");
     expect("TSC", DOCTOR_OK, "");
     (void)snprintf(facts.host.clock, HOST_TEXT_BYTES, "jiffies");
-    expect("clock", DOCTOR_WARNING, NULL);
+    expect("clock", DOCTOR_WARNING, nullptr);
     assert_non_null(strstr(row_of("clock")->remedy, "echo arch_sys_counter"));
 }
 
@@ -396,7 +396,7 @@ static void devices_are_judged(void **state)
     (void)snprintf(facts.disk.device.scheduler, DISK_SURVEY_NAME_BYTES, "mq-deadline");
     expect("I/O scheduler", DOCTOR_NOTE, "echo none | sudo tee /sys/block/sda/queue/scheduler");
     (void)snprintf(facts.disk.device.scheduler, DISK_SURVEY_NAME_BYTES, "bfq");
-    expect("I/O scheduler", DOCTOR_WARNING, NULL);
+    expect("I/O scheduler", DOCTOR_WARNING, nullptr);
     facts.disk.device.name[0] = '\0';
     expect("device", DOCTOR_NOTE, "");
 }
@@ -447,7 +447,7 @@ static void log_with_holes_is_fixed_by_a_copy(void **state)
     expect(name, DOCTOR_NOTE, "");
     facts.disk.log_found = false;
     expect(name, DOCTOR_NOTE, "thole format -c c.ini --node 1");
-    facts.plan.config = NULL;
+    facts.plan.config = nullptr;
     expect(name, DOCTOR_OK, "");
     facts.disk.is_device = true;
     expect(name, DOCTOR_OK, "");
@@ -528,7 +528,7 @@ static void port_in_use_is_a_note_when_the_nodes_log_is_open(void **state)
     fault_set(&facts.socket, FAULT_ENVIRONMENT, "in use");
     expect("UDP port", DOCTOR_ERROR, "ss -ulpn sport = :7001");
     facts.disk.log_locked = true;
-    expect("UDP port", DOCTOR_NOTE, NULL);
+    expect("UDP port", DOCTOR_NOTE, nullptr);
 }
 
 static void unresolved_host_leaves_only_rows_about_its_address_unchecked(void **state)
@@ -583,7 +583,7 @@ static void refusals_of_a_start_are_errors_with_their_remedy(void **state)
     expect("driver of the port", DOCTOR_ERROR, "do so");
     facts.plan.spec.kind = NIC_RING;
     expect("network", DOCTOR_ERROR, "");
-    facts.plan.config = NULL;
+    facts.plan.config = nullptr;
     expect("network", DOCTOR_OK, "");
 }
 
@@ -680,5 +680,5 @@ int main(void)
         cmocka_unit_test(missing_interface_has_no_other_rows),
         cmocka_unit_test(log_is_judged_as_its_start_judges_it),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -52,9 +52,9 @@ void list_after_commit(struct ask *ask,
 /* Examine a leader that first commits at `commit_ns`. Returns the virtual time of the verdict. */
 static uint64_t examine_with(view_step *step, uint64_t commit_ns)
 {
-    view_step *const plan[] = {step, NULL};
+    view_step *const plan[] = {step, nullptr};
     const struct world w = sound();
-    view_init(&view, &w.config, NULL);
+    view_init(&view, &w.config, nullptr);
     memcpy(view.answers, w.answers, sizeof view.answers);
     first_commit_ns = commit_ns;
     set_fact(&view.answers[LEADER_SLOT], REPORT_commit_inherited, commit_ns > 0);
@@ -175,5 +175,5 @@ int main(void)
         cmocka_unit_test(view_asks_each_process_for_its_version_once),
         cmocka_unit_test(view_forgets_a_learner_that_a_sole_founder_has_lost),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -518,5 +518,5 @@ int main(void)
         cmocka_unit_test(all_faults_at_once_fit_into_the_notes),
         cmocka_unit_test(node_behind_the_log_start_is_named),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -355,5 +355,5 @@ int main(void)
         cmocka_unit_test(voter_without_an_address_in_the_file_is_named),
         cmocka_unit_test(leader_that_the_file_does_not_list_is_named),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -78,9 +78,9 @@ static void missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_h
     static const struct {
         enum lifeline_state states[NODES];
         bool warns;
-        const char *words; /* NULL: the line does not mention lifelines. */
+        const char *words; /* nullptr: the line does not mention lifelines. */
     } rows[] = {
-        {{LIFELINE_WORKS, LIFELINE_WORKS, LIFELINE_WORKS}, false, NULL},
+        {{LIFELINE_WORKS, LIFELINE_WORKS, LIFELINE_WORKS}, false, nullptr},
         {{LIFELINE_OFF, LIFELINE_OFF, LIFELINE_OFF}, false, "lifeline = off"},
         {{LIFELINE_OWN_ADDRESS, LIFELINE_OWN_ADDRESS, LIFELINE_OWN_ADDRESS},
          false,
@@ -100,9 +100,9 @@ static void missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_h
         (void)health_line(&w.health, line);
         assert_true(w.health.healthy);
         assert_int_equal(w.health.found[FINDING_lifeline_missing], rows[row].warns);
-        assert_int_equal(strstr(line, "TCP") != NULL, rows[row].words != NULL);
-        assert_true(rows[row].words == NULL || strstr(line, rows[row].words) != NULL);
-        assert_true(rows[row].states[1] == LIFELINE_WORKS || strstr(line, "firewall") == NULL);
+        assert_int_equal(strstr(line, "TCP") != nullptr, rows[row].words != nullptr);
+        assert_true(rows[row].words == nullptr || strstr(line, rows[row].words) != nullptr);
+        assert_true(rows[row].states[1] == LIFELINE_WORKS || strstr(line, "firewall") == nullptr);
     }
 }
 
@@ -116,5 +116,5 @@ int main(void)
         cmocka_unit_test(
             missing_lifelines_are_named_with_their_cause_and_leave_the_cluster_healthy),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -78,10 +78,10 @@ static bool mentions(const char *part)
 {
     bool is_found = false;
     for (uint32_t i = 0; i < health.note_count; i++) {
-        is_found = is_found || strstr(health.notes[i].text, part) != NULL;
+        is_found = is_found || strstr(health.notes[i].text, part) != nullptr;
     }
     for (uint32_t i = 0; i < health.warning_count; i++) {
-        is_found = is_found || strstr(health.warnings[i].text, part) != NULL;
+        is_found = is_found || strstr(health.warnings[i].text, part) != nullptr;
     }
     return is_found;
 }
@@ -318,5 +318,5 @@ int main(void)
         cmocka_unit_test(hold_warns_before_it_fills_the_log_and_then_fails),
         cmocka_unit_test(all_warnings_at_once_fit_into_the_line),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

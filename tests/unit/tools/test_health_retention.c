@@ -130,5 +130,5 @@ int main(void)
         cmocka_unit_test(short_retention_of_a_new_voter_forces_no_trim),
         cmocka_unit_test(removal_of_the_last_voter_that_keeps_more_forces_a_trim),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

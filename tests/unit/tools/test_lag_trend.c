@@ -91,5 +91,5 @@ int main(void)
         cmocka_unit_test(follower_that_gains_passes),
         cmocka_unit_test(two_samples_show_only_a_gain_above_the_noise),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

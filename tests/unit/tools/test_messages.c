@@ -24,7 +24,7 @@ static int child_start(void (*child)(int read_end), pid_t *pid)
     int ends[2];
     assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
     assert_true(fcntl(ends[0], F_SETPIPE_SZ, PIPE_BYTES) >= PIPE_BYTES);
-    (void)fflush(NULL);
+    (void)fflush(nullptr);
     *pid = fork();
     assert_true(*pid >= 0);
     if (*pid == 0) {
@@ -91,7 +91,7 @@ static void last_message_before_an_abort_arrives(void **state)
     int fd = child_start(print_and_abort, &pid);
     read_all(fd);
     char *of_emulator = strstr(text, "qemu: uncaught target signal"); /* Under qemu-user. */
-    if (of_emulator != NULL) {
+    if (of_emulator != nullptr) {
         *of_emulator = '\0';
     }
     assert_string_equal(text, "the reason\n");
@@ -141,10 +141,10 @@ static void dropped_messages_are_counted_and_others_are_complete(void **state)
     assert_int_equal(child_end(pid), 0);
     uint32_t whole = 0;
     uint64_t dropped = 0;
-    for (char *line = strtok(text, "\n"); line != NULL; line = strtok(NULL, "\n")) {
+    for (char *line = strtok(text, "\n"); line != nullptr; line = strtok(nullptr, "\n")) {
         static const char message[] = "message ";
         static const char program[] = "thole: ";
-        char *end = NULL;
+        char *end = nullptr;
         if (strncmp(line, message, strlen(message)) == 0) {
             assert_true(strtoul(line + strlen(message), &end, 10) >= whole); /* In order. */
             assert_string_equal(end, "");
@@ -167,5 +167,5 @@ int main(void)
         cmocka_unit_test(process_ends_although_nothing_reads_its_messages),
         cmocka_unit_test(dropped_messages_are_counted_and_others_are_complete),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -25,7 +25,7 @@ struct outer {
     struct inner inner;
 };
 
-static const char *const colors[] = {"red", "green", "blue", NULL};
+static const char *const colors[] = {"red", "green", "blue", nullptr};
 
 static const struct option_row inner_rows[] = {
     {"count", "N", "", OPTION_NUMBER(struct inner, count, 2, 500),
@@ -36,7 +36,7 @@ static const struct option_row inner_rows[] = {
 static const struct option_row more_rows[] = {
     OPTION_HEADING("More:"),
     OPTION_TABLE_IN(struct outer, inner, inner_rows),
-    {"force", NULL, "", OPTION_SWITCH(struct outer, force)},
+    {"force", nullptr, "", OPTION_SWITCH(struct outer, force)},
     {0},
 };
 
@@ -49,7 +49,7 @@ static const struct option_row rows[] = {
     {"share", "PERCENT", "", OPTION_PERCENT(struct outer, share_ppm)},
     {"color", "NAME", "", OPTION_CHOICE(struct outer, color, colors)},
     {"name", "TEXT", "", OPTION_NAME(struct outer, name, 4)},
-    {NULL, "NODE", "", OPTION_NODE(struct outer, node)},
+    {nullptr, "NODE", "", OPTION_NODE(struct outer, node)},
     {0},
 };
 
@@ -169,11 +169,11 @@ static void included_tables_keep_their_order_and_fill_their_struct(void **state)
     assert_null(option_find(&list, "coun"));
     assert_false(values.inner.count_given);
     assert_accepted("count", "300");
-    assert_accepted("force", NULL);
+    assert_accepted("force", nullptr);
     assert_int_equal(values.inner.count, 300);
     assert_true(values.inner.count_given);
     assert_true(values.force);
-    option_list_init(&list, NULL);
+    option_list_init(&list, nullptr);
     assert_int_equal(list.count, 0);
 }
 
@@ -182,10 +182,10 @@ static void configuration_comes_from_the_flag_before_the_environment(void **stat
     (void)state;
     const struct option_row *row = option_find(&list, "config")->row;
     assert_int_equal(setenv(CONFIG_VARIABLE, "variable.ini", 1), 0);
-    assert_int_equal(row->if_absent(row, NULL, &values.path, &fault), 0);
+    assert_int_equal(row->if_absent(row, nullptr, &values.path, &fault), 0);
     assert_string_equal(values.path, "variable.ini");
     assert_accepted("config", "flag.ini");
-    assert_int_equal(row->if_absent(row, NULL, &values.path, &fault), 0);
+    assert_int_equal(row->if_absent(row, nullptr, &values.path, &fault), 0);
     assert_string_equal(values.path, "flag.ini");
 }
 
@@ -202,5 +202,5 @@ int main(void)
         cmocka_unit_test_setup(included_tables_keep_their_order_and_fill_their_struct, setup),
         cmocka_unit_test_setup(configuration_comes_from_the_flag_before_the_environment, setup),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -18,7 +18,7 @@ static void print(const struct series *node)
 
 static void assert_has(const char *part)
 {
-    if (strstr(text, part) == NULL) {
+    if (strstr(text, part) == nullptr) {
         fail_msg("no %s in:\n%s", part, text);
     }
 }
@@ -87,5 +87,5 @@ int main(void)
         cmocka_unit_test(items_peers_and_keys_become_metrics),
         cmocka_unit_test(a_bucket_counts_all_shorter_times),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

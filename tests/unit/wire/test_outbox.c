@@ -205,5 +205,5 @@ int main(void)
         cmocka_unit_test_setup(refused_frames_keep_their_order_and_their_bytes, setup),
         cmocka_unit_test_setup(frames_that_a_port_never_takes_count_as_dropped_once, setup),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

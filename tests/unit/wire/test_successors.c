@@ -189,5 +189,5 @@ int main(void)
         cmocka_unit_test(frame_of_another_sender_length_or_place_is_no_successor),
         cmocka_unit_test(reassembly_keeps_the_fragments_that_it_has),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

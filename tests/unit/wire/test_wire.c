@@ -521,5 +521,5 @@ int main(void)
         cmocka_unit_test(fragment_size_follows_the_frame_size),
         cmocka_unit_test(gaps_of_an_ack_must_rise_within_the_window),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

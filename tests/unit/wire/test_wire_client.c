@@ -691,5 +691,5 @@ int main(void)
         cmocka_unit_test(client_may_send_only_append_records),
         cmocka_unit_test(read_reply_has_whole_records_or_one_part),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -302,5 +302,5 @@ int main(void)
         cmocka_unit_test(only_a_pipelined_request_has_an_admission_number),
         cmocka_unit_test(only_a_large_request_has_the_higher_limits),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

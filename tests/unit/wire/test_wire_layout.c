@@ -229,5 +229,5 @@ int main(void)
         cmocka_unit_test(messages_have_the_documented_layout),
         cmocka_unit_test(repair_frames_have_the_documented_layout),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

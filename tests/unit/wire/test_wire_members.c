@@ -70,7 +70,7 @@ static void members_has_its_layout_and_checks(void **state)
     (void)state;
     static const struct field layout[] = {{0, 1, 5}, {1, 1, 63}, {2, 6, 0}};
     static const struct field bad[] = {{0, 1, 64}, {1, 1, 64}, {2, 1, 2}, {3, 1, 1}, {7, 1, 1}};
-    begin(WIRE_MEMBERS, NULL, 0);
+    begin(WIRE_MEMBERS, nullptr, 0);
     frame.members = (struct wire_members){.address_of = 5, .joiner = 63};
     assert_layout(8, layout, sizeof layout / sizeof layout[0]);
     assert_dropped(bad, sizeof bad / sizeof bad[0]);
@@ -205,7 +205,7 @@ static void change_reply_has_its_layout_and_checks(void **state)
     static const struct field layout[] = {{0, 8, 12}, {8, 8, 0x0c}};
     static const struct field bad[] = {
         {0, 1, WIRE_CHANGE_OUTCOME_COUNT}, {1, 1, 1}, {7, 1, 1}, {8, 1, 1}};
-    begin(WIRE_CHANGE_REPLY, NULL, 0);
+    begin(WIRE_CHANGE_REPLY, nullptr, 0);
     frame.change_reply = (struct wire_change_reply){RAFT_CHANGE_NO_QUORUM, 0x0c};
     assert_layout(16, layout, sizeof layout / sizeof layout[0]);
     assert_dropped(bad, sizeof bad / sizeof bad[0]);
@@ -226,7 +226,7 @@ static void position_has_its_layout_and_checks(void **state)
     };
     static const struct field bad_list[] = {{0, 1, WIRE_POSITION_REMOVE},
                                             {0, 1, WIRE_POSITION_ACTION_COUNT}};
-    begin(WIRE_POSITION, NULL, 0);
+    begin(WIRE_POSITION, nullptr, 0);
     frame.position = (struct wire_position){.action = WIRE_POSITION_SET, .reader = {9, "r"}};
     assert_layout(56, layout, sizeof layout / sizeof layout[0]);
     assert_dropped(bad, sizeof bad / sizeof bad[0]);
@@ -314,7 +314,7 @@ static void frame_passes_ipv6_but_no_multicast_address(void **state)
     assert_int_equal(decode_with((struct field){56, 4, 0xe0000001}), WIRE_DROP_ok);
     assert_false(ip_is_set(wire_member_at(&decoded, 0).address.ip));
     assert_int_equal(wire_member_at(&decoded, 0).address.port, 0);
-    begin(WIRE_CHANGE, NULL, 0);
+    begin(WIRE_CHANGE, nullptr, 0);
     frame.change = (struct wire_change){{RAFT_MOVE, 2}, .address = {ipv6_of(2), 7000}};
     wire_change_write(&frame, "b:7000", payload);
     static const struct field layout[] = {
@@ -338,5 +338,5 @@ int main(void)
         cmocka_unit_test(position_has_its_layout_and_checks),
         cmocka_unit_test(position_reply_has_its_layout_and_checks),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

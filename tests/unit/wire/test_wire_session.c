@@ -113,19 +113,19 @@ static void only_a_leader_lists_sessions(void **state)
     assert_int_equal(decode_sessions(reply, &session, one), WIRE_DROP_bad_field);
     reply = sound;
     reply.count = 0;
-    assert_int_equal(decode_sessions(reply, NULL, 0), WIRE_DROP_ok);
+    assert_int_equal(decode_sessions(reply, nullptr, 0), WIRE_DROP_ok);
     /* Other nodes only name the leader. */
     const struct wire_sessions_reply follower = {.leader = 2};
-    assert_int_equal(decode_sessions(follower, NULL, 0), WIRE_DROP_ok);
+    assert_int_equal(decode_sessions(follower, nullptr, 0), WIRE_DROP_ok);
     reply = follower;
     reply.leader = NODE_ID_MAX + 1;
-    assert_int_equal(decode_sessions(reply, NULL, 0), WIRE_DROP_bad_field);
+    assert_int_equal(decode_sessions(reply, nullptr, 0), WIRE_DROP_bad_field);
     reply = follower;
     reply.max = 1;
-    assert_int_equal(decode_sessions(reply, NULL, 0), WIRE_DROP_bad_field);
+    assert_int_equal(decode_sessions(reply, nullptr, 0), WIRE_DROP_bad_field);
     reply = follower;
     reply.level = 1;
-    assert_int_equal(decode_sessions(reply, NULL, 0), WIRE_DROP_bad_field);
+    assert_int_equal(decode_sessions(reply, nullptr, 0), WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_SESSIONS_REPLY, 101, 2, 1), WIRE_DROP_bad_field);
 }
 
@@ -221,5 +221,5 @@ int main(void)
         cmocka_unit_test(listed_session_has_a_name_and_numbers),
         cmocka_unit_test(sessions_and_end_need_a_valid_id),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -61,5 +61,5 @@ int main(void)
         cmocka_unit_test(snapshot_has_the_documented_layout),
         cmocka_unit_test(snapshot_with_a_bad_field_is_dropped),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

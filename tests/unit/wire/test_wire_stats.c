@@ -205,5 +205,5 @@ int main(void)
         cmocka_unit_test(item_with_a_bad_field_is_dropped),
         cmocka_unit_test(invalid_item_is_never_encoded),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -229,5 +229,5 @@ int main(void)
         cmocka_unit_test(status_reply_that_contradicts_itself_is_dropped),
         cmocka_unit_test(status_reply_with_a_number_out_of_range_is_dropped),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }
