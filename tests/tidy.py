@@ -133,6 +133,7 @@ MACROS_OF_TABLES = 'engine/tools/common/option.h'  # A function cannot initializ
 C11_SOURCES = ['engine/client/thole.h', 'engine/client/thole_callers.h', 'engine/examples/*']
 BEFORE_C23 = [
     (r'\bNULL\b', 'nullptr, not NULL'),
+    (r'__attribute__\(\((?!warn_unused_result)', '[[gnu::name]] or alignas(), not __attribute__'),
 ]
 
 # A function that may set a fault returns 0, a count or -errno; or an object or NULL; or nothing.

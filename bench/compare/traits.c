@@ -49,7 +49,7 @@ static const struct {
 };
 
 /* Extend a JSON string. The separator is left out at its start. */
-__attribute__((format(printf, 3, 4))) static void
+[[gnu::format(printf, 3, 4)]] static void
 append(json_t *text, const char *separator, const char *format, ...)
 {
     va_list arguments;

@@ -9,7 +9,7 @@
 static_assert(1 == SCRAMBLE * UNSCRAMBLE, "the factors are inverse modulo 2^64");
 
 /* One register of SSE2 or NEON. */
-typedef uint64_t word_pair __attribute__((vector_size(16)));
+typedef uint64_t word_pair [[gnu::vector_size(16)]];
 
 /* Write `bytes` of the words first, first + step, first + 2 x step, and so on. */
 static inline void fill_words(uint8_t *payload, uint32_t bytes, uint64_t first, uint64_t step)

@@ -214,8 +214,7 @@ struct result_count {
 void result_verify_count(struct result *result, struct result_count count);
 
 /* Add a reason why the run is invalid. */
-void result_invalid(struct result *result, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void result_invalid(struct result *result, const char *format, ...);
 
 /* The run has failed, and is invalid. The first fault gives the exit code. */
 void result_fail(struct result *result, const struct fault *fault);
@@ -240,8 +239,7 @@ bool result_is_starved(const struct result *result);
 const char *result_placement_text(const struct result *result, char text[RESULT_TEXT_BYTES]);
 
 /* Add "WHAT: WHY" to what the result lacks, unless it is there. The run stays valid. */
-void result_lacks(struct result *result, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void result_lacks(struct result *result, const char *format, ...);
 
 /* Return a count of the load as a rate. */
 static inline double result_per_s(const struct result *result, uint64_t count)

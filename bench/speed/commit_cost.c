@@ -47,7 +47,7 @@
 #define OUTCOMES_MAX     256u
 
 /* The compiler neither inlines nor renames such a function. meson.build forbids copies of it. */
-#define NAMED __attribute__((noinline, used))
+#define NAMED [[gnu::noinline, gnu::used]]
 
 enum part { PART_CLIENT, PART_LEADER, PART_FOLLOWER, PART_PATH, PART_COUNT };
 

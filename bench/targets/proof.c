@@ -24,7 +24,7 @@ struct proof {
     char why_not[RESULT_TEXT_BYTES]; /* Empty: the system is durable. */
 };
 
-__attribute__((format(printf, 2, 3))) static void deny(struct proof *proof, const char *format, ...)
+[[gnu::format(printf, 2, 3)]] static void deny(struct proof *proof, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);

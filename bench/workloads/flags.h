@@ -41,11 +41,11 @@ int flags_locate(const struct flags *flags, uint32_t line, struct fault *fault);
 
 /* Refuse the combination of the flags `one` and `other`, which may be nullptr. The message also
  * names the line of each that is from the workload. Returns -EINVAL. */
-int flags_refuse(const struct flags *flags,
-                 const char *one,
-                 const char *other,
-                 struct fault *fault,
-                 const char *format,
-                 ...) __attribute__((format(printf, 5, 6)));
+[[gnu::format(printf, 5, 6)]] int flags_refuse(const struct flags *flags,
+                                               const char *one,
+                                               const char *other,
+                                               struct fault *fault,
+                                               const char *format,
+                                               ...);
 
 #endif

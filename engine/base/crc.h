@@ -17,7 +17,7 @@
 
 /* crc32c() of fewer than CRC_SHORT_BYTES. Each bit of `count` selects a straight run of code, so
  * a constant count needs no branch. */
-__attribute__((always_inline)) static inline uint32_t
+[[gnu::always_inline]] static inline uint32_t
 crc32c_short(uint32_t seed, const uint8_t *at, uint64_t count)
 {
     uint64_t state = ~seed;
@@ -52,7 +52,7 @@ uint32_t crc32c_any(uint32_t seed, const void *bytes, uint64_t count);
 
 /* The CRC-32C of `count` bytes. `seed` is 0, or the CRC of the bytes before them: the CRC of a
  * followed by b is crc32c(crc32c(0, a, a_bytes), b, b_bytes). */
-__attribute__((always_inline)) static inline uint32_t
+[[gnu::always_inline]] static inline uint32_t
 crc32c(uint32_t seed, const void *bytes, uint64_t count)
 {
     ASSERT(bytes != nullptr || count == 0);

@@ -31,8 +31,7 @@ struct fault {
 
 /* Set the code and the text, and remove the remedy. A text that is too long is truncated.
  * Returns fault_errno(). */
-int fault_set(struct fault *fault, int code, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] int fault_set(struct fault *fault, int code, const char *format, ...);
 
 /* The result of a function that ends with this fault: 0 for none, or else the -errno that stands
  * for its code, such as -EINVAL for FAULT_USAGE. */
@@ -41,7 +40,6 @@ int fault_errno(const struct fault *fault);
 /* Add the command that resolves a fault that was just set. It is appended to the text in backticks,
  * "... Set it up with" + " `ip link set dev eth1 up`", and copied to `remedy`. A command that does
  * not fit there is only in the text, because half a command must not be run. */
-void fault_remedy(struct fault *fault, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void fault_remedy(struct fault *fault, const char *format, ...);
 
 #endif

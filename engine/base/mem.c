@@ -107,7 +107,7 @@ bool mem_wipe_on_fork(struct mem *mem)
 
 #if defined(__x86_64__)
 /* A caller expects every call to change all vector registers. */
-__attribute__((noinline)) void mem_wipe_registers(void)
+[[gnu::noinline]] void mem_wipe_registers(void)
 {
     if (__builtin_cpu_supports("avx512f")) {
         __asm__ volatile(".irp n, 16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31\n"

@@ -74,8 +74,7 @@ static bool slices_are_valid(const uint8_t *entry, const struct record_header *r
            has_slices(entry, end - open_bytes, end, open);
 }
 
-__attribute__((noinline)) const char *portion_check(const uint8_t *entry,
-                                                    const struct record_run *record)
+[[gnu::noinline]] const char *portion_check(const uint8_t *entry, const struct record_run *record)
 {
     if (record->payload_offset != RECORD_HEADER_BYTES) {
         return "portion not first in its entry";

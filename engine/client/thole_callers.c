@@ -69,7 +69,7 @@ void thole_set_caller(struct thole *client, uint64_t caller, uint64_t tenure)
 }
 
 /* Inside thole_append() it would take registers from programs without a lock or callers. */
-__attribute__((noinline)) int thole_admit(struct thole *client, uint32_t count)
+[[gnu::noinline]] int thole_admit(struct thole *client, uint32_t count)
 {
     const struct thole_callers *callers = &client->callers;
     if (client->lock.state != LOCK_UNUSED && thole_lock_left_ms(client) < 0) {
@@ -200,8 +200,8 @@ static uint32_t count_kept(const struct thole *client, uint64_t first, uint32_t 
     return kept;
 }
 
-__attribute__((noinline)) void thole_receive_for_callers(struct thole *client,
-                                                         const struct writer_outcome *outcome)
+[[gnu::noinline]] void thole_receive_for_callers(struct thole *client,
+                                                 const struct writer_outcome *outcome)
 {
     struct writer_outcome part = *outcome;
     uint32_t left = outcome->result == WRITER_WITHDRAWN ? 0 : outcome->count;

@@ -118,7 +118,7 @@ static void deny_admin(struct thole *client)
 
 /* A writer that is refused as an admin keeps its appends and its lock, and their replies do not end
  * that series. The refusal of a plain frame names no role, so it counts in both series. */
-__attribute__((cold, noinline)) static void note_refusal(struct thole *client, uint64_t now_ns)
+[[gnu::cold, gnu::noinline]] static void note_refusal(struct thole *client, uint64_t now_ns)
 {
     struct thole_keys *keys = &client->keys;
     const struct seal_refusal *refusal = &keys->any.refusal;

@@ -169,7 +169,7 @@ int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int ti
 }
 
 /* Inside thole_append() it would take registers from programs that have no lock. */
-__attribute__((noinline)) int thole_lock_left_ms(struct thole *client)
+[[gnu::noinline]] int thole_lock_left_ms(struct thole *client)
 {
     thole_check_fork(client);
     uint64_t left_ns = lock_check(&client->lock, clock_now_ns());

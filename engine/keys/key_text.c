@@ -31,8 +31,8 @@ struct parse {
     uint32_t encrypt_line;
 };
 
-static int refuse(const struct parse *parse, uint32_t line, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] static int
+refuse(const struct parse *parse, uint32_t line, const char *format, ...);
 
 static int refuse(const struct parse *parse, uint32_t line, const char *format, ...)
 {

@@ -39,7 +39,7 @@ static int task_open(void *context, uint64_t now_ns, struct fault *fault)
     return result;
 }
 
-__attribute__((noinline)) static void do_chores(struct node *node, uint64_t now_ns)
+[[gnu::noinline]] static void do_chores(struct node *node, uint64_t now_ns)
 {
     uint64_t hosts_ns = peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
     node->chores_ns = min_u64(now_ns + CHORES_NS, hosts_ns);

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ON_ANY_CPU __attribute__((target("no-sse3,no-popcnt,no-cx16")))
+#define ON_ANY_CPU [[gnu::target("no-sse3,no-popcnt,no-cx16")]]
 
 /* Of x86-64-v2, with their bits in ECX of CPUID's leaf 1. */
 static const struct {
@@ -49,4 +49,4 @@ ON_ANY_CPU static void check_cpu(void)
     }
 }
 
-__attribute__((used, section(".preinit_array"))) static void (*const first_call)(void) = check_cpu;
+[[gnu::used, gnu::section(".preinit_array")]] static void (*const first_call)(void) = check_cpu;

@@ -23,29 +23,27 @@
 /* ---- Reading. Each text ends with a NUL, is truncated to `bytes`, and is "" on failure. ---- */
 
 /* Read the start of a file. Returns the number of bytes. */
-size_t file_read(char *text, size_t bytes, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] size_t file_read(char *text, size_t bytes, const char *format, ...);
 
 /* Read the end of a file, without trailing white space. A first line whose start is missing is left
  * out, unless it is the only one. Returns the number of bytes. */
 size_t file_read_end(char *text, size_t bytes, const char *path);
 
 /* Read the first line, without newline and trailing spaces. Returns false if there is none. */
-bool file_read_line(char *line, size_t bytes, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] bool
+file_read_line(char *line, size_t bytes, const char *format, ...);
 
 /* Read the value of the first line `NAME: VALUE` that begins with `name`. Returns false if there is
  * none. */
-bool file_read_value(const char *name, char *value, size_t bytes, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+[[gnu::format(printf, 4, 5)]] bool
+file_read_value(const char *name, char *value, size_t bytes, const char *format, ...);
 
 /* Return the number with which a file begins, or `missing` if there is no such file. */
-uint64_t file_read_number(uint64_t missing, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] uint64_t file_read_number(uint64_t missing, const char *format, ...);
 
 /* Read the target of a symbolic link. Returns false if there is no such link. */
-bool file_read_link(char *target, size_t bytes, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] bool
+file_read_link(char *target, size_t bytes, const char *format, ...);
 
 struct file_lines {
     FILE *file;
@@ -53,8 +51,8 @@ struct file_lines {
     char line[FILE_LINE_BYTES]; /* The current one, without its newline. */
 };
 
-void file_lines_open(struct file_lines *lines, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void
+file_lines_open(struct file_lines *lines, const char *format, ...);
 MUST_USE bool file_lines_next(struct file_lines *lines); /* False: there is no further line. */
 void file_lines_close(struct file_lines *lines);
 
@@ -105,13 +103,11 @@ struct folder {
 };
 
 /* Returns 0 or -errno. */
-int folder_open(struct folder *folder, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] int folder_open(struct folder *folder, const char *format, ...);
 MUST_USE bool folder_next(struct folder *folder); /* False: there is no further entry. */
 void folder_close(struct folder *folder);
 
 /* Count the entries whose names begin with `prefix`. */
-uint32_t folder_count(const char *prefix, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] uint32_t folder_count(const char *prefix, const char *format, ...);
 
 #endif

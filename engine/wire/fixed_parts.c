@@ -198,7 +198,7 @@ static enum wire_reason repair_request_decode(const struct head_layout *head,
     return id_check(id, head->header.term);
 }
 
-__attribute__((cold, noinline)) static enum wire_reason gaps_decode(struct wire_frame *out)
+[[gnu::cold, gnu::noinline]] static enum wire_reason gaps_decode(struct wire_frame *out)
 {
     struct wire_ack *ack = &out->ack;
     ack->gaps = out->payload;

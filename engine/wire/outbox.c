@@ -3,14 +3,14 @@
 
 #include "engine/wire/successors.h"
 
-__attribute__((noinline)) static void keep(struct outbox *outbox, uint32_t frames)
+[[gnu::noinline]] static void keep(struct outbox *outbox, uint32_t frames)
 {
     for (; frames != 0; frames &= frames - 1) {
         port_backlog_put(&outbox->backlog, outbox->nic, &outbox->sends[__builtin_ctz(frames)]);
     }
 }
 
-__attribute__((noinline)) static void note_refused(struct outbox *outbox)
+[[gnu::noinline]] static void note_refused(struct outbox *outbox)
 {
     uint32_t refused = outbox->nic->tx_refused;
     if (outbox->backlog.bytes == nullptr) {
@@ -45,8 +45,7 @@ static void queue(struct outbox *outbox)
 }
 
 /* Queue the frame's first send, which the caller has written, and its successors. */
-__attribute__((noinline)) static void queue_run(struct outbox *outbox,
-                                                const struct wire_frame *frame)
+[[gnu::noinline]] static void queue_run(struct outbox *outbox, const struct wire_frame *frame)
 {
     struct nic_send send = outbox->sends[outbox->count];
     ASSERT(frame->successor_count <= successors_max(frame));

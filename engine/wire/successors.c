@@ -46,7 +46,7 @@ void successor_begin(struct successor_head *head,
 }
 
 /* Turn the copy of an earlier head in `out` into the next one. Without `has_crc` its CRC is 0. */
-__attribute__((always_inline)) static inline void
+[[gnu::always_inline]] static inline void
 advance_head(struct successor_head *head, const uint8_t *payload, bool has_crc, uint8_t *out)
 {
     const uint32_t offset = head->offset += head->payload_bytes;

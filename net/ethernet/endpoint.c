@@ -156,7 +156,7 @@ enum endpoint_verdict endpoint_receive(struct endpoint *endpoint,
     return ENDPOINT_DROPPED;
 }
 
-__attribute__((noinline)) static uint32_t
+[[gnu::noinline]] static uint32_t
 hop_by_routes(struct endpoint *endpoint, uint32_t ipv4, uint64_t now_ns)
 {
     uint32_t uncached = 0;
@@ -191,7 +191,7 @@ endpoint_silent_hop(struct endpoint *endpoint, uint32_t ipv4, uint64_t patience_
 }
 
 /* A static neighbour counts as if it had answered a request at once. */
-__attribute__((noinline)) static bool
+[[gnu::noinline]] static bool
 learn_static(struct endpoint *endpoint, uint32_t ipv4, uint64_t now_ns, struct mac *mac)
 {
     const struct neighbour_list *statics = endpoint->statics;

@@ -64,7 +64,7 @@ def struct_members(path, name):
     body = re.search(r"struct %s \{(.*?)\};" % name, read(path), re.S).group(1)
     names = []
     for declaration in filter(None, (part.strip() for part in body.split(";"))):
-        kind, member = re.fullmatch(r"(?:struct )?(\w+) (\w+)(?:\[[^]]*\]| __attribute__.*)?",
+        kind, member = re.fullmatch(r"(?:struct )?(\w+) (\w+)(?:\[[^]]*\]| \[\[.*)?",
                                     declaration).groups()
         if kind in NESTED:
             names += [f"{member}.{part}" for part in struct_members(NESTED[kind], kind)]

@@ -32,7 +32,7 @@ struct outcome {
 };
 
 /* Defined only with AddressSanitizer, whose mappings exceed any limit of the address space. */
-extern void __asan_init(void) __attribute__((weak));
+[[gnu::weak]] extern void __asan_init(void);
 
 static void limits_set(const struct child *child)
 {

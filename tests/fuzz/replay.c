@@ -22,11 +22,9 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t max_size);
-__attribute__((weak)) int LLVMFuzzerInitialize(int *argc, char ***argv);
-__attribute__((weak)) size_t LLVMFuzzerCustomMutator(uint8_t *data,
-                                                     size_t size,
-                                                     size_t max_size,
-                                                     unsigned int seed);
+[[gnu::weak]] int LLVMFuzzerInitialize(int *argc, char ***argv);
+[[gnu::weak]] size_t
+LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t max_size, unsigned int seed);
 
 static struct prng prng;
 static uint8_t input[INPUT_BYTES_MAX];

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-__attribute__((constructor)) static void filter_cases(void)
+[[gnu::constructor]] static void filter_cases(void)
 {
     const char *name = getenv("THOLE_CASE");
     if (name != nullptr) {

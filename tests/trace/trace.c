@@ -52,7 +52,7 @@ void trace_print(const char *format, ...)
     va_end(arguments);
 }
 
-__attribute__((format(printf, 1, 2))) static void result_print(const char *format, ...)
+[[gnu::format(printf, 1, 2)]] static void result_print(const char *format, ...)
 {
     va_list arguments;
 

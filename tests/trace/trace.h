@@ -9,7 +9,7 @@
 #define TRACE_NODES_MAX 8u /* Node ids below it. */
 
 /* Add to the output of the current command. */
-__attribute__((format(printf, 1, 2))) void trace_print(const char *format, ...);
+[[gnu::format(printf, 1, 2)]] void trace_print(const char *format, ...);
 
 /* Print why the script cannot be run, and exit with 2. */
 [[noreturn]] void trace_stop(const char *why, const char *what);

@@ -25,7 +25,7 @@ typedef bool plain_runs_handler(struct plain_runs *copy);
 /* A bit for each byte of the block that is not plain. */
 static inline uint32_t plain_runs_marks(const uint8_t *at, int8_t quote)
 {
-    int8_t block __attribute__((vector_size(16)));
+    int8_t block [[gnu::vector_size(16)]];
     static_assert(sizeof block == PLAIN_RUNS_BLOCK_BYTES);
     memcpy(&block, at, sizeof block);
     block = (block < ' ') | (block == 0x7f) | (block == '\\') | (block == quote);

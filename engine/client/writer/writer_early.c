@@ -37,10 +37,10 @@ static void discount_absence(const struct writer *writer, struct writer_request 
 
 /* The writer stops only when all requests are answered, so that it restores the later records too.
  */
-__attribute__((noinline)) void writer_compare_early(struct writer *writer,
-                                                    struct writer_request *request,
-                                                    uint64_t number,
-                                                    const struct wire_reply *reply)
+[[gnu::noinline]] void writer_compare_early(struct writer *writer,
+                                            struct writer_request *request,
+                                            uint64_t number,
+                                            const struct wire_reply *reply)
 {
     if (!is_reported(writer, request)) {
         return;
@@ -70,14 +70,13 @@ static const struct writer_request *next_early(const struct writer *writer)
     return nullptr;
 }
 
-__attribute__((noinline)) bool writer_has_early(const struct writer *writer)
+[[gnu::noinline]] bool writer_has_early(const struct writer *writer)
 {
     return next_early(writer) != nullptr;
 }
 
-__attribute__((noinline)) uint32_t writer_report_early(struct writer *writer,
-                                                       writer_done done,
-                                                       void *context)
+[[gnu::noinline]] uint32_t
+writer_report_early(struct writer *writer, writer_done done, void *context)
 {
     uint32_t outcomes = 0;
     writer->looked_ns = writer->now_ns;

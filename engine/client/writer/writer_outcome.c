@@ -229,7 +229,7 @@ static struct writer_outcome outcome_of(const struct writer_queue *queue)
 
 /* Remove the oldest span, which has had an early outcome. Returns the number of its records. After
  * one has failed, the later ones of the epoch count as failed too. */
-__attribute__((noinline)) static uint32_t confirm(struct writer *writer)
+[[gnu::noinline]] static uint32_t confirm(struct writer *writer)
 {
     const uint64_t number = writer->queue.head;
     const struct writer_span *span = writer_span_at(writer, number);
@@ -268,9 +268,8 @@ static uint32_t report(struct writer *writer, uint32_t count, writer_done done, 
     return outcomes;
 }
 
-__attribute__((cold, noinline)) uint32_t writer_report_withdrawn(struct writer *writer,
-                                                                 writer_done done,
-                                                                 void *context)
+[[gnu::cold, gnu::noinline]] uint32_t
+writer_report_withdrawn(struct writer *writer, writer_done done, void *context)
 {
     struct writer_queue *queue = &writer->queue;
     if (queue->head != queue->sent) {

@@ -89,8 +89,8 @@ uint64_t flight_number(struct stream_out *out, uint32_t count, bool asks, uint64
 
 /* ---- ACKs. ---- */
 
-__attribute__((noinline)) static void measure(struct stream_flight *flight,
-                                              const struct replica_context *context)
+[[gnu::noinline]] static void measure(struct stream_flight *flight,
+                                      const struct replica_context *context)
 {
     /* The timed frame may be lost, and then the echo of the latest request is the better sample. */
     uint64_t sent_ns =
@@ -145,7 +145,7 @@ static void note_gap(struct stream_out *out,
 
 /* A gap may lie at or below out->received_index, which never falls within a stream: when the
  * follower truncates its log, it also discards complete entries above the end of the log. */
-__attribute__((noinline)) static void
+[[gnu::noinline]] static void
 note_gaps(struct stream_out *out, const struct replica_context *context, const struct wire_ack *ack)
 {
     const uint64_t first = max_u64(out->durable_index, context->log->start.last.index) + 1;

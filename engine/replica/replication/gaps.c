@@ -42,7 +42,7 @@ static bool is_before(struct stream_mark frame, struct stream_mark mark)
 
 /* A retransmission has a higher number than the frames that showed its gap. So a frame that comes
  * after a higher one is late. If it was a gap already, an ACK lets the leader take that back. */
-__attribute__((noinline)) static void note_late(struct stream_in *in, struct stream_mark frame)
+[[gnu::noinline]] static void note_late(struct stream_in *in, struct stream_mark frame)
 {
     if (!is_before(frame, in->aging)) {
         return;
@@ -126,8 +126,7 @@ static void finish_aging(struct stream_in *in, uint64_t first_index, uint64_t no
 }
 
 /* The entry `first_index` is the first that lacks fragments. */
-__attribute__((noinline)) static void
-age_marks(struct stream_in *in, uint64_t first_index, uint64_t now_ns)
+[[gnu::noinline]] static void age_marks(struct stream_in *in, uint64_t first_index, uint64_t now_ns)
 {
     const uint64_t window_ns =
         in->poll_count < IMPATIENT_POLLS ? reordering_window_ns(&in->reordering, now_ns) : 0;
@@ -164,7 +163,7 @@ void gaps_update(struct stream_in *in, const struct replica_context *context)
 
 /* ---- Reports. ---- */
 
-__attribute__((noinline)) static void
+[[gnu::noinline]] static void
 list_gaps(struct stream_in *in, const struct replica_context *context, struct wire_ack *ack)
 {
     if (raft_truncate_pending(context->raft)) {

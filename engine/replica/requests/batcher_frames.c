@@ -80,10 +80,10 @@ static bool report_missing(const struct batcher *batcher,
 
 /* Correct an earlier receipt: the frame with this head has completed its request. A repair ends
  * with a frame that asks, so any other frame was late. */
-__attribute__((noinline)) static void report_complete(const struct batcher *batcher,
-                                                      const struct replica_context *context,
-                                                      const struct client_request *request,
-                                                      uint64_t next_sequence)
+[[gnu::noinline]] static void report_complete(const struct batcher *batcher,
+                                              const struct replica_context *context,
+                                              const struct client_request *request,
+                                              uint64_t next_sequence)
 {
     const struct wire_request *head = &request->head;
     send_receipt(context, request,
@@ -144,9 +144,9 @@ static bool is_placeable(const struct batcher *batcher,
 
 /* Whether an earlier request of the same session is held. After WIRE_GAP the client would repeat
  * both requests at once, for as long as the earlier one waits. */
-__attribute__((noinline)) static bool follows_held_request(const struct batcher *batcher,
-                                                           const struct replica_context *context,
-                                                           const struct client_request *request)
+[[gnu::noinline]] static bool follows_held_request(const struct batcher *batcher,
+                                                   const struct replica_context *context,
+                                                   const struct client_request *request)
 {
     const struct ordering ordering = ordering_of(context, request);
     return ordering.order == ORDER_AHEAD &&
@@ -235,11 +235,11 @@ static void stage(struct batcher *batcher,
 
 /* The records of a large request are checked portion by portion, when the request is cut. Checking
  * all of them here would take too long. */
-__attribute__((noinline)) static void receive_large(struct batcher *batcher,
-                                                    const struct replica_context *context,
-                                                    const struct client_request *request,
-                                                    const struct wire_frame *frame,
-                                                    struct ordering ordering)
+[[gnu::noinline]] static void receive_large(struct batcher *batcher,
+                                            const struct replica_context *context,
+                                            const struct client_request *request,
+                                            const struct wire_frame *frame,
+                                            struct ordering ordering)
 {
     struct staging_request *staged = slot_of(batcher, context, request, ordering);
     if (staged == nullptr) {

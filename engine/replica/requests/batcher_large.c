@@ -32,7 +32,7 @@ bool batcher_fits_batch(const struct batcher *batcher, const struct replica_cont
            end - cutter->portion.first_position <= limits->ring_bytes / 2;
 }
 
-__attribute__((noinline)) bool batcher_put_portion(struct batcher *batcher)
+[[gnu::noinline]] bool batcher_put_portion(struct batcher *batcher)
 {
     struct batcher_cutting *cutting = &batcher->cutting;
     ASSERT(batcher->body_bytes == 0);
@@ -67,8 +67,7 @@ static bool is_partly_used(const struct replica_context *context, const struct w
            session->next_sequence < head->first_sequence + head->record_count;
 }
 
-__attribute__((noinline)) void batcher_cut(struct batcher *batcher,
-                                           const struct replica_context *context)
+[[gnu::noinline]] void batcher_cut(struct batcher *batcher, const struct replica_context *context)
 {
     struct batcher_cutting *cutting = &batcher->cutting;
     const struct client_request *request = &batcher->staging.cut->request;

@@ -394,10 +394,10 @@ struct surroundings {
 
 /* Pack the rest of the cursor's record. Returns false if it does not fit or the entry lacks its
  * end: then a part of it may have been packed. */
-__attribute__((always_inline)) static inline bool pack_record(struct read_cursor *cursor,
-                                                              const uint8_t *entry,
-                                                              struct surroundings around,
-                                                              struct read_packing *packing)
+[[gnu::always_inline]] static inline bool pack_record(struct read_cursor *cursor,
+                                                      const uint8_t *entry,
+                                                      struct surroundings around,
+                                                      struct read_packing *packing)
 {
     struct record_header record;
     uint32_t payload_offset;

@@ -89,7 +89,7 @@ static inline void end_stages(struct replica *r,
 }
 
 /* Apart from the usual path, which then needs no call and saves no registers. */
-__attribute__((noinline)) static void
+[[gnu::noinline]] static void
 trace_stages(struct replica *r, enum replica_stage stage, uint64_t index)
 {
     const uint64_t *stopped_ns = r->config.stopped_ns;

@@ -96,7 +96,7 @@ void replica_snapshot_install(struct replica *r)
     }
 }
 
-__attribute__((cold, noinline)) static void finish_install(struct replica *r)
+[[gnu::cold, gnu::noinline]] static void finish_install(struct replica *r)
 {
     struct snapshot_in *in = &r->store->snapshot_in;
     replica_notify(

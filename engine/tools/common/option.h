@@ -137,11 +137,10 @@ option_reader option_read_constant, option_read_text, option_read_texts, option_
 option_reader option_default_config;
 
 /* Set a usage error, which may quote the fault's previous text. Returns -EINVAL. */
-int option_refuse(struct fault *fault, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] int option_refuse(struct fault *fault, const char *format, ...);
 
 /* Print a warning about the command line. */
-void option_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]] void option_warn(const char *format, ...);
 
 /* Whether `text` is this word, in any letter case and with blanks around it. */
 bool option_is_word(const char *text, const char *word);

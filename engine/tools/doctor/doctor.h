@@ -148,14 +148,13 @@ void doctor_judge_disk(const struct doctor_facts *facts, struct doctor_rows *row
 const char *doctor_severity_name(enum doctor_severity severity);
 
 /* Add a row without a remedy, which doctor_remedy() sets. */
-struct doctor_row *doctor_add(struct doctor_rows *rows,
-                              const char *condition,
-                              enum doctor_severity severity,
-                              const char *required,
-                              const char *format,
-                              ...) __attribute__((format(printf, 5, 6)));
-void doctor_remedy(struct doctor_row *row, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 5, 6)]] struct doctor_row *doctor_add(struct doctor_rows *rows,
+                                                            const char *condition,
+                                                            enum doctor_severity severity,
+                                                            const char *required,
+                                                            const char *format,
+                                                            ...);
+[[gnu::format(printf, 2, 3)]] void doctor_remedy(struct doctor_row *row, const char *format, ...);
 
 /* Add an error with the first sentence and the remedy of the fault; or without a fault, a row that
  * is ok with the text `current`. */

@@ -81,8 +81,8 @@ static inline const char *health_name_no_leader(const struct health *health)
 }
 
 /* Add a note or a warning, by the finding's severity. */
-void health_add(struct health *health, enum finding finding, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]] void
+health_add(struct health *health, enum finding finding, const char *format, ...);
 
 /* The nodes that report a disk slowed on request, or one without io_uring. */
 raft_set health_slowed(const struct config *config, const struct node_answer *answers);

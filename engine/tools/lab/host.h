@@ -17,8 +17,7 @@ struct lab_text {
     size_t max;
 };
 
-void lab_text_add(struct lab_text *text, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]] void lab_text_add(struct lab_text *text, const char *format, ...);
 
 /* Move this process, which must have one thread, to the network namespace of a host or of the
  * switch. With `among_nodes` its later children run in the keeper's PID namespace and end with it.

@@ -5,7 +5,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-__attribute__((visibility("default"))) int
+[[gnu::visibility("default")]] int
 setsockopt(int fd, int level, int name, const void *value, socklen_t bytes)
 {
     static const int wmem_max = 212992;

@@ -6,7 +6,7 @@
 
 #define AHEAD_S (400L * 86400)
 
-__attribute__((visibility("default"))) int clock_gettime(clockid_t clock, struct timespec *now)
+[[gnu::visibility("default")]] int clock_gettime(clockid_t clock, struct timespec *now)
 {
     int result = (int)syscall(SYS_clock_gettime, clock, now);
     if (result == 0 && clock == CLOCK_REALTIME) {

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static uint8_t recover_buffer[RECOVER_BUFFER_BYTES] __attribute__((aligned(PAGE_BYTES)));
+alignas(PAGE_BYTES) static uint8_t recover_buffer[RECOVER_BUFFER_BYTES];
 
 struct end_check {
     struct sim *sim;

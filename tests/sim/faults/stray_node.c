@@ -15,7 +15,7 @@
 #define RECORD_POLLS 8u   /* A leader gets a record in one of this many polls ... */
 #define RECORDS_MAX  200u /* ... until it has this many. */
 
-static uint8_t page_buffer[PAGE_BYTES] __attribute__((aligned(PAGE_BYTES)));
+alignas(PAGE_BYTES) static uint8_t page_buffer[PAGE_BYTES];
 
 /* ---- Its disk. ---- */
 

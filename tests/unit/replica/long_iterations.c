@@ -81,7 +81,7 @@ static void count_instruction(int number)
 }
 
 /* With the flag, each instruction raises SIGTRAP. */
-__attribute__((noinline)) static void set_trap_flag(bool is_set)
+[[gnu::noinline]] static void set_trap_flag(bool is_set)
 {
     __builtin_ia32_writeeflags_u64((__builtin_ia32_readeflags_u64() & ~TRAP_FLAG) |
                                    (is_set ? TRAP_FLAG : 0));

@@ -14,8 +14,8 @@ static struct log_fixture fixture;
 static struct recovery found;
 static struct fault fault;
 static uint8_t state_now[STATE_BYTES];
-static uint8_t buffer[RECOVER_BUFFER_BYTES] __attribute__((aligned(PAGE_BYTES)));
-static uint8_t restored[CHECKPOINT_BYTES_MAX] __attribute__((aligned(PAGE_BYTES)));
+alignas(PAGE_BYTES) static uint8_t buffer[RECOVER_BUFFER_BYTES];
+alignas(PAGE_BYTES) static uint8_t restored[CHECKPOINT_BYTES_MAX];
 static uint32_t restored_bytes;
 static uint32_t visited_count;
 

@@ -306,7 +306,7 @@ static void a_superblock_write_that_hangs_is_the_oldest_write(void **state)
 static void a_read_that_hangs_is_the_oldest_read(void **state)
 {
     struct log_fixture *log = *state;
-    static uint8_t pages[2][PAGE_BYTES] __attribute__((aligned(PAGE_BYTES)));
+    alignas(PAGE_BYTES) static uint8_t pages[2][PAGE_BYTES];
     uint32_t cookie = 0;
     hold(log);
     assert_true(wal_read(log->wal, 0, PAGE_BYTES, pages[0], 7));
