@@ -25,7 +25,13 @@ struct nic_address {
 #define NIC_ADDRESS_BYTES 56u /* For the text of an address. */
 
 /* What the holder of a key may send. Each role includes the ones before it. */
-enum nic_role { NIC_ROLE_NONE, NIC_ROLE_READER, NIC_ROLE_WRITER, NIC_ROLE_ADMIN, NIC_ROLE_NODE };
+enum nic_role : uint8_t {
+    NIC_ROLE_NONE,
+    NIC_ROLE_READER,
+    NIC_ROLE_WRITER,
+    NIC_ROLE_ADMIN,
+    NIC_ROLE_NODE
+};
 
 /* A received frame. `data` has no particular alignment, so copy headers out of it. It stays valid
  * until nic_rx_release(). */
@@ -33,9 +39,9 @@ struct nic_frame {
     const uint8_t *data;
     uint32_t bytes;
     struct nic_address from;
-    uint8_t role;    /* The sender's enum nic_role. NIC_ROLE_NONE: the port has no keys. */
-    bool was_sealed; /* The port has verified a tag, which took the place of the checksum. */
-    void *owner;     /* The implementation's buffer. */
+    enum nic_role role; /* The sender's. NIC_ROLE_NONE: the port has no keys. */
+    bool was_sealed;    /* The port has verified a tag, which took the place of the checksum. */
+    void *owner;        /* The implementation's buffer. */
 };
 
 /* A frame to send: `head`, followed by `body`. The port copies both before tx_burst() returns. */

@@ -364,7 +364,8 @@ def check_pure_state(tree):
             if not words or words[0] in ('typedef', 'extern', 'static_assert'):
                 continue
             head = text.split('=', 1)[0]
-            aggregate = re.match(r'(static\s+|const\s+)*(struct|union|enum)\s+\w+\s*$', head)
+            aggregate = re.match(r'((static|const)\s+)*(struct|union|enum)\s+\w+( : \w+)?\s*$',
+                                 head)
             if '(' not in head and not aggregate and is_mutable(text):
                 tree.find('pure-state', source.path, line_of(source.bare, at),
                           'a global that can change, in the pure core')

@@ -31,7 +31,7 @@ struct log_entry {
     uint32_t record_count;
     uint32_t header_crc;
     uint8_t pages;
-    uint8_t kind; /* An enum entry_kind. */
+    enum entry_kind kind;
 };
 
 /* An entry from which one can read on. */

@@ -294,7 +294,7 @@ void replicated_append_own(struct replicated_state *replicated, const uint8_t *e
     append_boundary(replicated, header);
     replicated->changed_index =
         header->kind != ENTRY_NOOP ? header->index : replicated->changed_index;
-    switch ((enum entry_kind)header->kind) {
+    switch (header->kind) {
     case ENTRY_CONFIGURATION:
         append_configuration(replicated, entry);
         break;
@@ -570,7 +570,7 @@ bool trim_decode(const uint8_t *body, uint32_t body_bytes, struct log_start *sta
 const char *replicated_check(const uint8_t *entry, const struct entry_runs *runs)
 {
     const struct entry_header *header = entry_header_of(entry);
-    switch ((enum entry_kind)header->kind) {
+    switch (header->kind) {
     case ENTRY_NOOP:
         return header->body_bytes == 0 ? nullptr : "a no-op with a body";
     case ENTRY_CLIENT:

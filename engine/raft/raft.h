@@ -468,7 +468,7 @@ bool raft_accepts_proposals(const struct raft *r);
 bool raft_accepts_configurations(const struct raft *r);
 
 /* Changes of the members (sections 4.1 to 4.3). */
-enum raft_change_kind {
+enum raft_change_kind : uint8_t {
     RAFT_ADD,     /* `node` becomes a learner. */
     RAFT_PROMOTE, /* The learner `node` becomes a voter. */
     RAFT_REMOVE,
@@ -511,7 +511,7 @@ raft_set raft_working_members(const struct raft *r);
 raft_set raft_current_members(const struct raft *r);
 
 /* Leadership transfer (section 3.10). */
-enum raft_transfer {
+enum raft_transfer : uint8_t {
     RAFT_TRANSFER_OK,
     RAFT_TRANSFER_NOT_LEADER,
     RAFT_TRANSFER_TOO_EARLY,      /* Ask again: the leader or the target is not ready yet. */

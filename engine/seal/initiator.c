@@ -322,7 +322,7 @@ void initiator_welcome_read(struct seal *seal, const struct job *job)
     memcpy(channel->tx_key, job->initiator_key, sizeof channel->tx_key);
     memcpy(channel->rx_key, job->responder_key, sizeof channel->rx_key);
     channel->remote_number = job->grant.channel;
-    channel->granted = (enum nic_role)job->grant.role;
+    channel->granted = job->grant.role;
     channel->encrypts = job->grant.encrypts != 0;
     channel->instance = job->grant.instance;
     channel->reply_port = job->reply_port;

@@ -191,7 +191,7 @@ receive_burst(struct seal *seal, struct nic_frame *frames, uint32_t count, uint3
                 .data = out,
                 .bytes = received[i].bytes,
                 .from = received[i].from,
-                .role = (uint8_t)role,
+                .role = role,
                 .was_sealed = received[i].data[offsetof(struct prefix_layout, form)] != WIRE_PLAIN,
             };
         }

@@ -13,7 +13,7 @@ void responder_refuse(struct seal *seal, const struct nic_frame *frame, enum wir
     struct prefix_layout prefix;
     struct refused_layout refused = {
         .prefix = seal_prefix(seal, WIRE_REFUSED, sizeof refused),
-        .cause = (uint8_t)cause,
+        .cause = cause,
         .role = cause == WIRE_REFUSED_PLAIN ? (uint8_t)wire_role_of(frame->data, frame->bytes) : 0,
     };
     ASSERT(frame->bytes >= sizeof refused);

@@ -103,7 +103,7 @@ static bool is_valid(const struct wire_frame *frame)
  * largest one here. */
 static uint32_t fixed_bytes(const struct head_layout *head)
 {
-    uint32_t bytes = wire_head_bytes((enum wire_kind)head->header.kind) - WIRE_HEADER_BYTES;
+    uint32_t bytes = wire_head_bytes(head->header.kind) - WIRE_HEADER_BYTES;
     ASSERT(bytes <= sizeof head->position);
     return bytes;
 }

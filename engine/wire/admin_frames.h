@@ -20,7 +20,7 @@ struct wire_upgrade {
     uint8_t reserved[3];
 };
 
-enum wire_upgrade_outcome {
+enum wire_upgrade_outcome : uint8_t {
     WIRE_UPGRADE_DONE,        /* This or a higher level is in force. */
     WIRE_UPGRADE_POSSIBLE,    /* All members know the level. Only in reply to level 0. */
     WIRE_UPGRADE_IN_PROGRESS, /* The entry that raises the level is not committed yet. */
@@ -37,8 +37,8 @@ enum wire_upgrade_outcome {
 };
 
 struct wire_upgrade_reply {
-    uint8_t outcome; /* An enum wire_upgrade_outcome. */
-    uint8_t leader;  /* Node id or 0. */
+    enum wire_upgrade_outcome outcome;
+    uint8_t leader; /* Node id or 0. */
     uint8_t reserved[6];
     uint32_t level;  /* In force. */
     uint32_t wanted; /* The requested level; for level 0 the newest one that the node knows. */
@@ -50,7 +50,7 @@ struct wire_trim {
     uint64_t before;
 };
 
-enum wire_trim_outcome {
+enum wire_trim_outcome : uint8_t {
     WIRE_TRIM_DONE,        /* The leader's log has no such segment. */
     WIRE_TRIM_IN_PROGRESS, /* Repeat the request. */
     WIRE_TRIM_NOT_LEADER,
@@ -60,7 +60,7 @@ enum wire_trim_outcome {
 };
 
 struct wire_trim_reply {
-    uint8_t outcome; /* An enum wire_trim_outcome. */
+    enum wire_trim_outcome outcome;
     uint8_t reserved[7];
     uint64_t start_offset;
     uint64_t end_offset; /* Of all records, committed or not. */
@@ -159,7 +159,7 @@ struct wire_change_reply {
 };
 
 /* POSITION: the reply lists the stored positions from the name of `reader` on. */
-enum wire_position_action {
+enum wire_position_action : uint8_t {
     WIRE_POSITION_LIST,
     WIRE_POSITION_SET, /* A position only rises, so a late or repeated frame changes nothing. */
     WIRE_POSITION_REMOVE,
@@ -168,12 +168,12 @@ enum wire_position_action {
 };
 
 struct wire_position {
-    uint8_t action; /* An enum wire_position_action. */
+    enum wire_position_action action;
     uint8_t reserved[7];
     struct reader_position reader; /* LIST needs no name. Only SET and REWIND have an offset. */
 };
 
-enum wire_position_outcome {
+enum wire_position_outcome : uint8_t {
     WIRE_POSITION_DONE,        /* And committed. */
     WIRE_POSITION_IN_PROGRESS, /* Repeat the request. */
     WIRE_POSITION_NOT_LEADER,
@@ -188,8 +188,8 @@ enum wire_position_outcome {
 
 /* POSITION_REPLY: with DONE the payload is `count` times struct reader_position. */
 struct wire_position_reply {
-    uint8_t outcome; /* An enum wire_position_outcome. */
-    uint8_t leader;  /* Node id or 0. */
+    enum wire_position_outcome outcome;
+    uint8_t leader; /* Node id or 0. */
     uint8_t count;
     uint8_t has_more; /* 1: further names follow the last one. */
     uint8_t reserved[4];

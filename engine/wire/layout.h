@@ -54,7 +54,7 @@
 struct header_layout {
     uint32_t magic;
     uint16_t version;
-    uint8_t kind;
+    enum wire_kind kind;
     uint8_t reserved;
     uint8_t from;
     uint8_t to;
@@ -146,7 +146,7 @@ struct repair_request_layout {
 };
 
 struct repair_reply_layout {
-    uint8_t what;
+    enum wire_repair_result what;
     uint8_t reserved[7];
     uint64_t term;
     uint64_t index;
@@ -183,7 +183,7 @@ struct reply_layout {
     uint64_t first_offset;
     uint64_t detail;
     uint32_t record_count;
-    uint8_t status;
+    enum wire_status status;
     uint8_t leader;
     uint16_t early;
 };
@@ -202,7 +202,7 @@ struct read_reply_layout {
     uint64_t committed_offset;
     uint32_t skip;
     uint32_t record_count;
-    uint8_t status;
+    enum wire_status status;
     uint8_t leader;
     uint8_t flags;
     uint8_t reserved;
@@ -215,7 +215,7 @@ struct status_layout {
 };
 
 struct status_reply_layout {
-    uint8_t role;
+    enum wire_role role;
     uint8_t leader;
     uint8_t flags;
     uint8_t more; /* Further flags. */
@@ -245,7 +245,7 @@ struct open_reply_layout {
     uint64_t session;
     uint64_t next_sequence;
     uint32_t epoch;
-    uint8_t status;
+    enum wire_status status;
     uint8_t leader;
     uint16_t reserved;
 };
@@ -256,7 +256,7 @@ struct transfer_layout {
 };
 
 struct transfer_reply_layout {
-    uint8_t outcome;
+    enum raft_transfer outcome;
     uint8_t leader;
     uint8_t to;
     uint8_t reserved[5];
@@ -317,7 +317,7 @@ struct change_layout {
     uint64_t store;
     uint32_t ipv4;
     uint16_t port;
-    uint8_t kind;
+    enum raft_change_kind kind;
     uint8_t node;
     uint8_t old;
     uint8_t reserved[7];
@@ -359,7 +359,7 @@ struct read_proof_layout {
  * 8. */
 struct item_layout {
     uint64_t value;
-    uint8_t kind;
+    enum wire_item_kind kind;
     uint8_t name_bytes;
     uint8_t text_bytes;
     uint8_t reserved[5];

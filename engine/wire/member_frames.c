@@ -227,7 +227,7 @@ static enum wire_reason change_decode(const struct head_layout *head, struct wir
         return WIRE_DROP_bad_field;
     }
     out->change = (struct wire_change){
-        .what = {.kind = (enum raft_change_kind)fixed->kind,
+        .what = {.kind = fixed->kind,
                  .node = fixed->node,
                  .old = fixed->old,
                  .store = fixed->store},
@@ -292,7 +292,7 @@ static void change_encode(const struct wire_change *change, struct change_layout
     fixed->store = change->what.store;
     fixed->ipv4 = ip_to_v4(change->address.ip); /* wire_change_write() writes IPv6. */
     fixed->port = change->address.port;
-    fixed->kind = (uint8_t)change->what.kind;
+    fixed->kind = change->what.kind;
     fixed->node = change->what.node;
     fixed->old = change->what.old;
 }

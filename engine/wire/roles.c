@@ -97,5 +97,5 @@ enum nic_role wire_refused_role(const uint8_t *data, uint32_t bytes)
     memcpy(&refused, data, sizeof refused);
     bool is_valid = refused.prefix.kind == WIRE_REFUSED && refused.cause == WIRE_REFUSED_PLAIN &&
                     refused.role <= NIC_ROLE_NODE;
-    return is_valid ? (enum nic_role)refused.role : NIC_ROLE_NONE;
+    return is_valid ? refused.role : NIC_ROLE_NONE;
 }

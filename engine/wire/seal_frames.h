@@ -16,11 +16,11 @@
 #define WIRE_TAG_OFFSET      offsetof(struct header_layout, tag)
 
 /* These numbers are free in enum wire_kind. */
-enum wire_seal_kind { WIRE_HELLO = 16, WIRE_WELCOME, WIRE_REFUSED };
+enum wire_seal_kind : uint8_t { WIRE_HELLO = 16, WIRE_WELCOME, WIRE_REFUSED };
 
-enum wire_form { WIRE_PLAIN, WIRE_AUTHENTICATED, WIRE_ENCRYPTED };
+enum wire_form : uint8_t { WIRE_PLAIN, WIRE_AUTHENTICATED, WIRE_ENCRYPTED };
 
-enum wire_refusal {
+enum wire_refusal : uint8_t {
     WIRE_REFUSED_CHANNEL = 1,
     WIRE_REFUSED_KEY,
     WIRE_REFUSED_PLAIN,
@@ -33,7 +33,7 @@ struct prefix_layout {
     uint32_t magic;
     uint16_t version;
     uint8_t kind;
-    uint8_t form; /* An enum wire_form. */
+    enum wire_form form;
     uint8_t from;
     uint8_t to;
     uint16_t group;
@@ -61,8 +61,8 @@ struct hello_layout {
 
 /* The payload of the handshake's second message. */
 struct grant_layout {
-    uint32_t channel; /* The responder's number. */
-    uint8_t role;     /* That the initiator has in this channel. */
+    uint32_t channel;   /* The responder's number. */
+    enum nic_role role; /* That the initiator has in this channel. */
     uint8_t encrypts;
     struct instance_id instance;
     uint8_t reserved[4];
@@ -77,8 +77,8 @@ struct welcome_layout {
 /* The prefix repeats group, channel and counter of the refused frame. */
 struct refused_layout {
     struct prefix_layout prefix;
-    uint8_t cause; /* An enum wire_refusal. */
-    uint8_t role;  /* With WIRE_REFUSED_PLAIN: the role that the frame needs. */
+    enum wire_refusal cause;
+    enum nic_role role; /* With WIRE_REFUSED_PLAIN: the role that the frame needs. */
     uint8_t reserved[62];
 };
 

@@ -60,7 +60,7 @@ uint32_t wire_item_write(const struct wire_item *item, uint8_t *out, uint32_t ro
     }
     const struct item_layout layout = {
         .value = item->value,
-        .kind = (uint8_t)item->kind,
+        .kind = item->kind,
         .name_bytes = (uint8_t)item->name_bytes,
         .text_bytes = (uint8_t)item->text_bytes,
     };
@@ -97,7 +97,7 @@ bool wire_item_next(const uint8_t *items,
         .name_bytes = layout.name_bytes,
         .text_bytes = layout.text_bytes,
         .value = layout.value,
-        .kind = (enum wire_item_kind)layout.kind,
+        .kind = layout.kind,
     };
     if (!item_is_valid(item) ||
         !wire_all_zero(strings + strings_bytes, bytes - (uint32_t)sizeof layout - strings_bytes)) {

@@ -12,7 +12,7 @@
 
 /* The head of one fragment after another. */
 struct successor_head {
-    uint8_t kind;
+    enum wire_kind kind;
     uint32_t offset;
     uint32_t payload_bytes;
     uint32_t prefix_crc; /* Of the bytes before the offset, which never change. */

@@ -34,7 +34,7 @@
 #define WIRE_FIXED_BYTES_MAX 104u
 #define WIRE_HEAD_BYTES_MAX  (WIRE_HEADER_BYTES + WIRE_FIXED_BYTES_MAX)
 
-enum wire_kind {
+enum wire_kind : uint8_t {
     WIRE_PRE_VOTE = 1,
     WIRE_PRE_VOTE_REPLY,
     WIRE_VOTE,
@@ -84,7 +84,7 @@ enum wire_kind {
 
 /* The header of every frame. */
 struct wire_header {
-    uint8_t kind;
+    enum wire_kind kind;
     uint8_t from; /* Node id; 0: a client. */
     uint8_t to;   /* Node id; 0: a client, or any node at this address. */
     uint16_t group;
@@ -179,7 +179,7 @@ static inline bool wire_is_comparison(const struct wire_header *header)
 }
 
 /* REPAIR_REPLY: why a node does not send the entry. */
-enum wire_repair_result {
+enum wire_repair_result : uint8_t {
     WIRE_REPAIR_ABSENT,  /* Its log is intact, and has no such entry. */
     WIRE_REPAIR_FAULTY,  /* Its log is damaged. */
     WIRE_REPAIR_TRIMMED, /* Its log begins above the entry. */
@@ -188,7 +188,7 @@ enum wire_repair_result {
 };
 
 struct wire_repair_reply {
-    uint8_t what; /* An enum wire_repair_result. */
+    enum wire_repair_result what;
     struct entry_id id;
     /* The last entry of its log; {0,0}: the log is damaged, empty, or lost its end. */
     struct entry_id last;
@@ -258,7 +258,7 @@ struct wire_probe {
     uint8_t number; /* From 1 on. */
 };
 
-enum wire_status {
+enum wire_status : uint8_t {
     WIRE_OK = 0,
     WIRE_BUSY,       /* The node is at a limit and appended nothing: try again. */
     WIRE_FULL,       /* Refused: the log has no room. */
@@ -285,7 +285,7 @@ struct wire_reply {
      * request had one, or 0. OK: see `wants_next`. */
     uint64_t detail;
     uint32_t record_count;
-    uint8_t status; /* An enum wire_status. */
+    enum wire_status status;
     uint8_t leader; /* Node id or 0. */
     bool early; /* With OK: every voter holds the records. The final reply follows their commit. */
 };
@@ -315,7 +315,7 @@ struct wire_read_reply {
     uint64_t committed_offset; /* The committed records end before this offset. */
     uint32_t skip;
     uint32_t record_count;
-    uint8_t status;
+    enum wire_status status;
     uint8_t leader;
     bool partial;
     uint64_t term; /* Of the records; 0 if there are none. */
@@ -340,7 +340,7 @@ struct wire_open_reply {
     uint64_t session;
     uint64_t next_sequence;
     uint32_t epoch;
-    uint8_t status; /* OK, BUSY, FULL, NOT_LEADER, FENCED. */
+    enum wire_status status; /* OK, BUSY, FULL, NOT_LEADER, FENCED. */
     uint8_t leader;
 };
 
@@ -350,16 +350,22 @@ struct wire_transfer {
 };
 
 struct wire_transfer_reply {
-    uint8_t outcome; /* An enum raft_transfer. OK: the transfer has begun. */
+    enum raft_transfer outcome; /* OK: the transfer has begun. */
     uint8_t leader;
     uint8_t to; /* OK and IN_PROGRESS: the new leader. */
 };
 
 /* STATUS_REPLY: the state of a node. STATUS itself has no fields. */
-enum wire_role { WIRE_FOLLOWER, WIRE_CANDIDATE, WIRE_LEADER, WIRE_LEARNER, WIRE_ROLE_COUNT };
+enum wire_role : uint8_t {
+    WIRE_FOLLOWER,
+    WIRE_CANDIDATE,
+    WIRE_LEADER,
+    WIRE_LEARNER,
+    WIRE_ROLE_COUNT
+};
 
 struct wire_status_reply {
-    uint8_t role;           /* An enum wire_role. */
+    enum wire_role role;
     uint8_t leader;         /* Node id or 0. */
     bool durable;           /* False in memory mode. */
     bool bootstrapped;      /* The node knows that the first entry is committed. */
@@ -412,7 +418,7 @@ struct wire_stats_reply {
     uint16_t count; /* 0: there is no item `first`. */
 };
 
-enum wire_item_kind {
+enum wire_item_kind : uint8_t {
     WIRE_ITEM_FACT,    /* About the port: a number or a text. */
     WIRE_ITEM_COUNTER, /* Counted since the node started. */
     WIRE_ITEM_DROP,    /* The same, of something dropped or refused. */

@@ -48,7 +48,7 @@ def read(path):
 
 def enum_members(path, name):
     """{NAME: number} of an enum, the one that counts the others left out."""
-    body = re.search(r"enum %s \{(.*?)\}" % name, read(path), re.S).group(1)
+    body = re.search(r"enum %s : uint8_t \{(.*?)\}" % name, read(path), re.S).group(1)
     members, number = {}, 0
     for member in filter(None, (part.strip() for part in body.split(","))):
         word, _, value = (part.strip() for part in member.partition("="))
@@ -64,7 +64,7 @@ def struct_members(path, name):
     body = re.search(r"struct %s \{(.*?)\};" % name, read(path), re.S).group(1)
     names = []
     for declaration in filter(None, (part.strip() for part in body.split(";"))):
-        kind, member = re.fullmatch(r"(?:struct )?(\w+) (\w+)(?:\[[^]]*\]| \[\[.*)?",
+        kind, member = re.fullmatch(r"(?:struct |enum )?(\w+) (\w+)(?:\[[^]]*\]| \[\[.*)?",
                                     declaration).groups()
         if kind in NESTED:
             names += [f"{member}.{part}" for part in struct_members(NESTED[kind], kind)]

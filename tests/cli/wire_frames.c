@@ -180,7 +180,7 @@ static void put_snapshot(const struct wire_snapshot *snapshot)
 /* The fixed part of the frame, by kind. */
 static void put_fixed(const struct wire_frame *frame)
 {
-    switch ((enum wire_kind)frame->header.kind) {
+    switch (frame->header.kind) {
     case WIRE_PRE_VOTE:
     case WIRE_PRE_VOTE_REPLY:
     case WIRE_VOTE:

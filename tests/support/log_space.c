@@ -94,7 +94,7 @@ change_position(struct world *w, enum wire_position_action action, struct reader
     for (uint32_t i = 0; i < 500 && w->position_reply.outcome == WIRE_POSITION_IN_PROGRESS; i++) {
         ask_leader(w, &frame);
     }
-    return (enum wire_position_outcome)w->position_reply.outcome;
+    return w->position_reply.outcome;
 }
 
 enum wire_trim_outcome trim_before(struct world *w, uint64_t before)
@@ -107,7 +107,7 @@ enum wire_trim_outcome trim_before(struct world *w, uint64_t before)
         }
         world_run_by(w, 20, WORLD_MS);
     }
-    return (enum wire_trim_outcome)w->trim_reply.outcome;
+    return w->trim_reply.outcome;
 }
 
 void check_serves_reads(struct world *w, uint64_t end_offset)

@@ -449,7 +449,7 @@ enum raft_transfer world_ask_transfer(struct world *w, uint32_t node, uint8_t to
     world_ask(w, node, &frame);
     world_run(w, 1);
     assert_int_equal(w->transfer_replies, before + 1); /* Exactly one reply. */
-    return (enum raft_transfer)w->transfer_reply.outcome;
+    return w->transfer_reply.outcome;
 }
 
 void world_begin_transfer(struct world *w, uint32_t node, uint8_t to)

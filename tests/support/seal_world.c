@@ -96,7 +96,8 @@ void seal_world_open(struct seal_world *world, uint64_t seed)
             .keys = {.count = is_node ? NIC_ROLE_NODE : 1},
         };
         for (uint32_t k = 0; k < host->keys.count; k++) {
-            host->keys.keys[k] = seal_world_key(is_node ? NIC_ROLE_NODE - k : NIC_ROLE_WRITER);
+            host->keys.keys[k] =
+                seal_world_key(is_node ? (enum nic_role)(NIC_ROLE_NODE - k) : NIC_ROLE_WRITER);
         }
         struct fault fault;
         int result = crypto_load(&host->sodium, &fault);

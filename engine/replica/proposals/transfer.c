@@ -110,7 +110,7 @@ void replica_answer_transfer(struct replica *r,
     enum raft_transfer outcome = replica_request_transfer(r, frame->transfer.to);
     struct wire_frame reply = replica_reply(r, frame, WIRE_TRANSFER_REPLY);
     reply.transfer_reply = (struct wire_transfer_reply){
-        .outcome = (uint8_t)(outcome == RAFT_TRANSFER_OK ? RAFT_TRANSFER_TOO_EARLY : outcome),
+        .outcome = outcome == RAFT_TRANSFER_OK ? RAFT_TRANSFER_TOO_EARLY : outcome,
         .leader = raft_leader(r->raft),
         .to = raft_transfer_target(r->raft),
     };

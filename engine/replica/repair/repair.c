@@ -146,7 +146,7 @@ static void send_result(const struct replica_context *context,
 {
     struct wire_frame frame = answer_frame(context, WIRE_REPAIR_REPLY, request);
     frame.repair_reply = (struct wire_repair_reply){
-        .what = (uint8_t)reason,
+        .what = reason,
         .id = {.term = want->id.term, .index = want->id.index},
     };
     if (log_is_intact(context)) {

@@ -85,7 +85,7 @@ static void note_session(const struct replica_context *context,
         .sequence = request->sequence,
         .offset = offset,
         .count = request->count,
-        .kind = (uint8_t)kind,
+        .kind = kind,
     };
     sessions_accept(context->sessions, &note);
 }

@@ -47,9 +47,9 @@ void batcher_refuse(const struct replica_context *context,
         name_archiver(context, &run);
     }
     if (run.is_open) {
-        run.open = (struct wire_open_reply){.status = (uint8_t)status};
+        run.open = (struct wire_open_reply){.status = status};
     } else {
-        run.reply.status = (uint8_t)status;
+        run.reply.status = status;
     }
     batcher_answer(context, &run);
 }

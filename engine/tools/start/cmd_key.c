@@ -25,6 +25,11 @@ struct key_command {
     const char *config_path; /* Only of `key add`. */
 };
 
+static enum nic_role role_of(const struct key_command *command)
+{
+    return (enum nic_role)(NIC_ROLE_READER + command->role);
+}
+
 static const struct option_row key_arguments[] = {
     {nullptr, "NAME", "the name of the key, such as that of its application",
      OPTION_TEXT(struct key_command, name), .required = true},
@@ -43,7 +48,7 @@ static int key_check(void *arguments, struct fault *fault)
 static void say_added(const struct key_command *command, const char *path)
 {
     fprintf(stderr, "added the key %s with the role %s to %s\n", command->name,
-            key_role_names[NIC_ROLE_READER + command->role], name_shown(path).text);
+            key_role_names[role_of(command)], name_shown(path).text);
 }
 
 static int print_line(const struct key_lines *lines, struct fault *fault)
@@ -90,7 +95,7 @@ static int key_new_run(void *arguments)
     const struct key_command *command = arguments;
     struct fault fault = {0};
     struct key_lines lines = {0};
-    int result = key_lines_draw(&lines, command->name, NIC_ROLE_READER + command->role, &fault);
+    int result = key_lines_draw(&lines, command->name, role_of(command), &fault);
     if (result == 0) {
         bool prints = command->output == nullptr || strcmp(command->output, "-") == 0;
         result = prints ? print_line(&lines, &fault) : add_to_file(command, &lines, &fault);
@@ -213,7 +218,7 @@ add_to_cluster(const struct key_command *command, const struct config *config, s
     struct key_lines lines = {0};
     result = check_nodes_file(&store, config, command->name, fault);
     if (result == 0) {
-        result = key_lines_draw(&lines, command->name, NIC_ROLE_READER + command->role, fault);
+        result = key_lines_draw(&lines, command->name, role_of(command), fault);
     }
     if (result == 0) {
         result = write_both(&store, command->output, &lines, fault);

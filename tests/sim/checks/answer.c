@@ -84,7 +84,7 @@ plain_refused(struct sim *sim, struct sim_record *record, const struct wire_repl
     bool by_log = reply->status == WIRE_CONDITION;
     if (record->outcome != (by_log ? SIM_REFUSED_RECORD : SIM_UNDECIDED)) {
         sim_violation(sim, "a client gets '%s', which contradicts the log at offset %" PRIu64,
-                      wire_status_name((enum wire_status)reply->status), record->offset);
+                      wire_status_name(reply->status), record->offset);
     }
     sim->totals->covers.refused += record->reply == SIM_NO_REPLY;
     record->reply = SIM_REPLY_REFUSED;
@@ -106,7 +106,7 @@ static void plain_condition_check(struct sim *sim,
 static void plain_check(struct sim *sim, const struct sim_answer *answer)
 {
     const struct wire_reply *reply = &answer->reply;
-    switch ((enum wire_status)reply->status) {
+    switch (reply->status) {
     case WIRE_OK:
     case WIRE_BUSY:
     case WIRE_FULL:
@@ -114,8 +114,7 @@ static void plain_check(struct sim *sim, const struct sim_answer *answer)
     case WIRE_CONDITION:
         break;
     default:
-        sim_violation(sim, "a client without a session gets '%s'",
-                      wire_status_name((enum wire_status)reply->status));
+        sim_violation(sim, "a client without a session gets '%s'", wire_status_name(reply->status));
     }
     for (uint32_t i = 0; i < reply->record_count; i++) {
         uint64_t sequence = reply->first_sequence + i;
@@ -219,7 +218,7 @@ static void session_check(struct sim *sim, const struct sim_answer *answer)
         sim_violation(sim, "a client gets a reply for session %" PRIu64 ", which it never had",
                       reply->session);
     }
-    switch ((enum wire_status)reply->status) {
+    switch (reply->status) {
     case WIRE_OK:
     case WIRE_CONDITION:
         decided_check(sim, answer, stream);
@@ -252,8 +251,7 @@ static void session_check(struct sim *sim, const struct sim_answer *answer)
     case WIRE_STATUS_COUNT:
         break;
     }
-    sim_violation(sim, "a request gets the wrong reply '%s'",
-                  wire_status_name((enum wire_status)reply->status));
+    sim_violation(sim, "a request gets the wrong reply '%s'", wire_status_name(reply->status));
 }
 
 /* ---- Openings. ---- */
