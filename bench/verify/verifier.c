@@ -13,6 +13,7 @@
 
 #include <pthread.h>
 #include <semaphore.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #define ASK_PART          32u /* Of the log: when this much may be written, ask for the status. */
@@ -221,10 +222,11 @@ static void flush_acks(struct verifier *verifier)
 void verifier_acked(struct verifier *verifier, const struct verify_acks *acks)
 {
     struct verify_acks *open = &verifier->open;
-    if (open->count > 0 && open->count <= UINT32_MAX - acks->count &&
+    uint32_t count;
+    if (open->count > 0 && !ckd_add(&count, open->count, acks->count) &&
         acks->first_sequence == open->first_sequence + open->count &&
         acks->first_offset == open->first_offset + open->count) {
-        open->count += acks->count;
+        open->count = count;
         return;
     }
     flush_acks(verifier);

@@ -9,6 +9,7 @@
 #include "engine/base/min_max.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -112,8 +113,9 @@ void verify_acked(struct verify *verify,
         struct verify_run *last = run_at(verify, verify->next_run - 1);
         bool follows = first_sequence == last->first_sequence + last->count &&
                        first_offset == last->first_offset + last->count;
-        if (follows && !last->closed && last->count <= UINT32_MAX - count) {
-            last->count += count;
+        uint32_t sum;
+        if (follows && !last->closed && !ckd_add(&sum, last->count, count)) {
+            last->count = sum;
             return;
         }
     }

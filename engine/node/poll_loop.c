@@ -14,6 +14,7 @@
 
 #include <errno.h>
 #include <sched.h>
+#include <stdckdint.h>
 #include <stddef.h>
 
 #define POLL_LOOP_LEAVE   (UINT32_MAX - 1)
@@ -228,8 +229,8 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
     if (work == 0 && set->avoids_waste && set->tasks[0].commit_ns != nullptr) {
         idle_note_commit(idle, set->tasks[0].commit_ns(set->tasks[0].context));
     }
-    if (deadline_ns < UINT64_MAX - stopped_ns) {
-        deadline_ns += stopped_ns;
+    if (ckd_add(&deadline_ns, deadline_ns, stopped_ns)) {
+        deadline_ns = UINT64_MAX;
     }
     uint64_t wait_count = idle->wait_count;
     idle_step(idle, now_ns, work, work > 0 && iteration.is_working, deadline_ns);

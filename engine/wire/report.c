@@ -3,6 +3,7 @@
 
 #include "net/address.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -38,10 +39,11 @@ enum report_item report_item_named(const char *name)
 /* Consume a decimal number up to `max`, and the character `end` after it. */
 static bool take_number(const char **text, uint64_t max, char end, uint64_t *number)
 {
-    ASSERT(max < UINT64_MAX / 16);
     const char *at = *text;
-    for (*number = 0; *at >= '0' && *at <= '9' && *number <= max; at++) {
-        *number = *number * 10 + (uint64_t)(*at - '0');
+    for (*number = 0; *at >= '0' && *at <= '9'; at++) {
+        if (ckd_mul(number, *number, 10) || ckd_add(number, *number, *at - '0')) {
+            return false;
+        }
     }
     if (at == *text || *number > max || *at != end) {
         return false;

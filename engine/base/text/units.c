@@ -102,16 +102,19 @@ struct decimal {
     uint64_t fraction_scale;
 };
 
+/* Callers use the two largest numbers for "none" and "the end". */
+constexpr uint64_t WHOLE_MAX = UINT64_MAX - 2;
+
 /* Parse a number at *text, and advance *text behind it. */
 static bool parse_decimal(const char **text, struct decimal *decimal)
 {
     const char *c = *text;
     *decimal = (struct decimal){.fraction_scale = 1};
     for (; is_digit(*c); c++) {
-        if (decimal->whole > (UINT64_MAX - 9) / 10) {
+        if (ckd_mul(&decimal->whole, decimal->whole, 10) ||
+            ckd_add(&decimal->whole, decimal->whole, *c - '0') || decimal->whole > WHOLE_MAX) {
             return false;
         }
-        decimal->whole = decimal->whole * 10 + (uint64_t)(*c - '0');
     }
     bool has_digits = c > *text;
     if (*c == '.') {

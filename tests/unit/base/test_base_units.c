@@ -220,6 +220,7 @@ static void number_has_only_digits_and_is_within_its_range(void **state)
     assert_int_equal(number, 3);
     assert_true(units_parse_number("18446744073709551609", 0, UINT64_MAX, &number));
     assert_true(number == 18446744073709551609ull);
+    assert_false(units_parse_number("18446744073709551614", 0, UINT64_MAX, &number));
     assert_true(units_parse_number(" 3 ", 1, 7, &number)); /* Like the output of `wc -l`. */
     const char *const bad[] = {"",  "3x", "x3", "3 3", "3%",         "+3",  "-3",
                                "0", "8",  "3.", "3.0", "4294967299", "0x3", "18446744073709551619"};
