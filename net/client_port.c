@@ -8,7 +8,7 @@
 
 #define BLANKS         " \t\r\n"
 #define ADDRESS_OPTION "address="
-#define LINK_IPV4      0xc612fffeu /* 198.18.255.254, from a range that is never routed. */
+constexpr uint32_t LINK_IPV4 = 0xc612fffe; /* 198.18.255.254, from a range that is never routed. */
 
 #define FORM                                                                                       \
     "udp, memif:PATH or vhost:PATH, or one of af_packet:IF, af_xdp:IF, pci:BDF, tap:NAME, "        \

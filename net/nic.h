@@ -22,7 +22,7 @@ struct nic_address {
     struct ip_address ip;
     uint16_t port; /* In host byte order. */
 };
-#define NIC_ADDRESS_BYTES 56u /* For the text of an address. */
+constexpr uint32_t NIC_ADDRESS_BYTES = 56; /* For the text of an address. */
 
 /* What the holder of a key may send. Each role includes the ones before it. */
 enum nic_role : uint8_t {

@@ -5,10 +5,10 @@
 #include <stddef.h>
 #include <string.h>
 
-#define QUEUE_MAX  63u
-#define MTU_MIN    576u /* Every IPv4 host accepts packets of this size (RFC 791). */
-#define NUMBER_MAX 100000u
-#define VLAN_MAX   4094u /* IEEE 802.1Q reserves 0 and 4095. */
+constexpr uint32_t QUEUE_MAX = 63;
+constexpr uint32_t MTU_MIN = 576; /* Every IPv4 host accepts packets of this size (RFC 791). */
+constexpr uint32_t NUMBER_MAX = 100'000;
+constexpr uint32_t VLAN_MAX = 4094; /* IEEE 802.1Q reserves 0 and 4095. */
 
 static_assert(NIC_DEVICE_BYTES == 64, "the form names it");
 
@@ -31,7 +31,7 @@ static const struct {
     [NIC_VHOST] = {"vhost", true, false, false, false, false},
     [NIC_VIRTIO] = {"virtio", true, false, true, false, false},
 };
-#define KIND_COUNT (sizeof(kinds) / sizeof(kinds[0]))
+constexpr uint64_t KIND_COUNT = sizeof(kinds) / sizeof(kinds[0]);
 
 const char *nic_kind_name(enum nic_kind kind)
 {

@@ -21,9 +21,9 @@
 
 #include <stdint.h>
 
-#define NIC_SPEC_BYTES       96u
-#define NIC_DEVICE_BYTES     64u /* Of its part without options. */
-#define INTERFACE_NAME_BYTES 16u /* As in the kernel (IFNAMSIZ). */
+constexpr uint32_t NIC_SPEC_BYTES = 96;
+constexpr uint32_t NIC_DEVICE_BYTES = 64;     /* Of its part without options. */
+constexpr uint32_t INTERFACE_NAME_BYTES = 16; /* As in the kernel (IFNAMSIZ). */
 
 #define NIC_SPEC_FORM                                                                              \
     "ring, udp, af_packet:IF[,force], af_xdp:IF[,q=N][,generic][,force], tap:NAME, "               \

@@ -10,9 +10,9 @@
 #include <string.h>
 
 /* Limits the delay if a kernel loses a wakeup. */
-#define TRANSFER_WAIT_MS 100
+constexpr int TRANSFER_WAIT_MS = 100;
 
-#define TRANSFER_WAIT_NS (TRANSFER_WAIT_MS * 1000000ull)
+constexpr uint64_t TRANSFER_WAIT_NS = TRANSFER_WAIT_MS * 1000000ull;
 
 /* Wait for a completion. Blocking lets the kernel's worker run: with a poller on its CPU it would
  * wait for a scheduler tick. Returns the time waited, at most TRANSFER_WAIT_NS, because a process
@@ -102,7 +102,7 @@ void disk_fault(const struct disk *disk, const char *what, int result, struct fa
         fault_set(fault, FAULT_INTERNAL,
                   "%s: a request to its disk has not ended for %llu s; look at the kernel's log "
                   "(`dmesg`) and at the disk before trying again",
-                  what, DISK_DEAD_NS / NS_PER_SEC);
+                  what, (unsigned long long)(DISK_DEAD_NS / NS_PER_SEC));
     } else {
         fault_set(fault, FAULT_INTERNAL, "%s: %s", what, strerror(-result));
     }

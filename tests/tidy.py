@@ -134,6 +134,7 @@ C11_SOURCES = ['engine/client/thole.h', 'engine/client/thole_callers.h', 'engine
 BEFORE_C23 = [
     (r'\bNULL\b', 'nullptr, not NULL'),
     (r'__attribute__\(\((?!warn_unused_result)', '[[gnu::name]] or alignas(), not __attribute__'),
+    (r'^#define [A-Z]\w* +\(?-?\d[\w.]*\)? *$', 'constexpr, not a macro, for a number'),
 ]
 
 # A function that may set a fault returns 0, a count or -errno; or an object or NULL; or nothing.
@@ -361,7 +362,7 @@ def check_pure_state(tree):
             continue
         for at, text in file_scope_statements(source.bare):
             words = text.split()
-            if not words or words[0] in ('typedef', 'extern', 'static_assert'):
+            if not words or words[0] in ('typedef', 'extern', 'static_assert', 'constexpr'):
                 continue
             head = text.split('=', 1)[0]
             aggregate = re.match(r'((static|const)\s+)*(struct|union|enum)\s+\w+( : \w+)?\s*$',

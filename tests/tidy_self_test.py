@@ -96,6 +96,7 @@ FAULTS = [
      '}\n' * 6),
     ('macros', 'storage/s.c', '#define TWICE(a) ((a) * 2)\n'),
     ('c23', 'storage/s.c', 'int *a = NULL;\n'),
+    ('c23', 'storage/s.c', '#define LIMIT 7u /* Of what. */\n'),
     ('c23', 'storage/s.c', '__attribute__((cold)) void f(void);\n'),
     ('conditionals', 'storage/s.c', '#ifdef __linux__\n#endif\n'),
     ('conditionals', 'engine/client/thole.h', '#ifdef NDEBUG\n#endif\n'),

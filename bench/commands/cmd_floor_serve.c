@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NAP_MS 100
+constexpr int NAP_MS = 100;
 
 struct serve_arguments {
     const char *path;

@@ -4,8 +4,9 @@
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 
-#define WAIT_NS 10000000u  /* Longest wait of a loop, which a command to stop cannot wake. */
-#define LOST_NS 100000000u /* A frame is lost if its answer takes longer. */
+/* Longest wait of a loop, which a command to stop cannot wake. */
+constexpr uint32_t WAIT_NS = 10'000'000;
+constexpr uint32_t LOST_NS = 100'000'000; /* A frame is lost if its answer takes longer. */
 
 static_assert(FLOOR_ECHOES_MAX <= TX_BURST_MAX, "all frames in flight fit one burst");
 

@@ -31,7 +31,7 @@ struct floor_options {
     struct option_words eal;
 };
 
-#define FLOOR_ROWS_MAX 4u
+constexpr uint32_t FLOOR_ROWS_MAX = 4;
 
 struct floor_row {
     uint32_t bytes; /* Of one write or frame. */

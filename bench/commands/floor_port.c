@@ -12,8 +12,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CONNECT_WAIT_NS 5000000000ull /* The server may be starting. */
-#define SERVER_NAP_MS   100
+constexpr uint64_t CONNECT_WAIT_NS = 5'000'000'000; /* The server may be starting. */
+constexpr int SERVER_NAP_MS = 100;
 
 /* What is open. It is too large for the stack. */
 static struct ports ports; /* Server and client, or the one that runs here. */

@@ -17,8 +17,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FILE_BYTES (64u * 1024u * 1024u)
-#define FILE_NAME  "thole-floor-XXXXXX"
+constexpr uint32_t FILE_BYTES = 64u * 1024u * 1024u;
+#define FILE_NAME "thole-floor-XXXXXX"
 
 /* Keep `row->depth` writes in flight for the time of a row. */
 static void measure_row(struct floor_disk *disk,

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REMARK_BYTES 128u
+constexpr uint32_t REMARK_BYTES = 128;
 
 /* A decimal number without sign or exponent, followed by nothing but `suffix`. */
 static bool parse_decimal(const char *text, const char *suffix, double *value)

@@ -13,8 +13,8 @@
 
 #include "bench/compare/comparison.h"
 
-#define CONDITION_TEXT_BYTES 96u
-#define CONDITIONS_MAX       64u
+constexpr uint32_t CONDITION_TEXT_BYTES = 96;
+constexpr uint32_t CONDITIONS_MAX = 64;
 
 enum condition_kind { CONDITION_PERCENT, CONDITION_CHANGE, CONDITION_VALUE };
 

@@ -10,8 +10,8 @@
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define BLANKS          " \t\r"
-#define CHUNK_BYTES     65536u
-#define KEY_BYTES       64u
+constexpr uint32_t CHUNK_BYTES = 65536;
+constexpr uint32_t KEY_BYTES = 64;
 
 static uint32_t line_at(const struct input *input, const char *place)
 {

@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define INPUT_MIB_MAX 64u
+constexpr uint32_t INPUT_MIB_MAX = 64;
 
 struct input {
     const char *path; /* The caller's. */

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PREFIX_COUNT 4u
+constexpr uint32_t PREFIX_COUNT = 4;
 
 const struct metric metrics[METRIC_COUNT] = {
     {"throughput", "achieved_per_s", METRIC_PER_S, .is_gain = true},

@@ -5,13 +5,13 @@
 #include <jansson.h>
 #include <stdint.h>
 
-#define METRIC_COUNT         26u
-#define METRIC_FIRST_LATENCY 2u /* Of the response: p50, up to max. */
-#define METRIC_TEXT_BYTES    32u
+constexpr uint32_t METRIC_COUNT = 26;
+constexpr uint32_t METRIC_FIRST_LATENCY = 2; /* Of the response: p50, up to max. */
+constexpr uint32_t METRIC_TEXT_BYTES = 32;
 
 /* The kinds of saved files. SAVED_GENERATOR is a result that has become part of another one. */
 enum saved_kind { SAVED_RESULT, SAVED_SWEEP, SAVED_FAILOVER, SAVED_GENERATOR };
-#define SAVED_KINDS 3u /* Of files on disk. */
+constexpr uint32_t SAVED_KINDS = 3; /* Of files on disk. */
 
 enum metric_unit {
     METRIC_PER_S,

@@ -9,9 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CELL_BYTES  80u
-#define ROW_FORMAT  "  %-15s %9s %-9s %9s %-9s %8s %5s  %s\n"
-#define JSON_DIGITS 12
+constexpr uint32_t CELL_BYTES = 80;
+#define ROW_FORMAT "  %-15s %9s %-9s %9s %-9s %8s %5s  %s\n"
+constexpr int JSON_DIGITS = 12;
 
 static const struct {
     const char *key;

@@ -12,7 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define APART_SHARE_MAX 0.05 /* Of the duration. The sum of the rates is too high by as much. */
+/* Of the duration. The sum of the rates is too high by as much. */
+constexpr double APART_SHARE_MAX = 0.05;
 #define CHANCE_COUNT                                                                               \
     20 /* Records by which random arrivals may precede those of another generator. */
 

@@ -15,8 +15,8 @@
 
 #include <sys/types.h>
 
-#define SAVED_FILES_MAX   STATISTICS_VALUES_MAX /* Results and summaries together. */
-#define SAVED_ENTRIES_MAX 1000000u              /* Files and folders that one search looks at. */
+constexpr uint32_t SAVED_FILES_MAX = STATISTICS_VALUES_MAX; /* Results and summaries together. */
+constexpr uint32_t SAVED_ENTRIES_MAX = 1'000'000; /* Files and folders that one search looks at. */
 #define SAVED_RESULT_NAME "result.json"
 #define SAVED_UNFINISHED  "no result: the run failed, was killed, or is still running"
 

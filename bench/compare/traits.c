@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define JUMBO_MTU_MAX 9216 /* Only loopback has a larger MTU. */
+constexpr int JUMBO_MTU_MAX = 9216; /* Only loopback has a larger MTU. */
 
 static const struct {
     const char *title;

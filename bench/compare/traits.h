@@ -49,8 +49,8 @@ enum trait {
 static_assert(TRAIT_COUNT <= 32, "a set of traits is one word");
 
 /* Sets of traits, one bit for each. */
-#define TRAITS_SYSTEM ((1u << TRAIT_LOOP) - 1)
-#define TRAITS_LOAD   ((1u << TRAIT_VERSION) - (1u << TRAIT_LOOP))
+constexpr uint32_t TRAITS_SYSTEM = (1u << TRAIT_LOOP) - 1;
+constexpr uint32_t TRAITS_LOAD = (1u << TRAIT_VERSION) - (1u << TRAIT_LOOP);
 
 struct traits {
     json_t *texts[TRAIT_COUNT]; /* Printable strings; empty if the result does not say. */

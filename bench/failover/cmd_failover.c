@@ -8,13 +8,13 @@
 #include "engine/base/min_max.h"
 #include "engine/base/text/units.h"
 
-#define OUT_NAME        "failover.json"
-#define NODES_MIN       3u
-#define RATE_MIN        100u /* Below it the times between records would look like outages. */
-#define AT_MAX_NS       (3600 * NS_PER_SEC)
-#define ELECTION_MIN_NS 1000000u
-#define ELECTION_MAX_NS (DISK_DEAD_NS / 2) /* As in the configuration. */
-#define HEARTBEATS_MIN  10u                /* In the shortest election timeout; likewise. */
+#define OUT_NAME "failover.json"
+constexpr uint32_t NODES_MIN = 3;
+constexpr uint32_t RATE_MIN = 100; /* Below it the times between records would look like outages. */
+constexpr uint64_t AT_MAX_NS = 3600 * NS_PER_SEC;
+constexpr uint32_t ELECTION_MIN_NS = 1'000'000;
+constexpr uint64_t ELECTION_MAX_NS = DISK_DEAD_NS / 2; /* As in the configuration. */
+constexpr uint32_t HEARTBEATS_MIN = 10; /* In the shortest election timeout; likewise. */
 
 struct failover_arguments {
     struct failover_config config;

@@ -12,8 +12,8 @@
 #include "bench/failover/partition.h"
 #include "bench/processes/node_processes.h"
 
-#define FAILOVER_REPETITIONS_MAX 1000u
-#define FAILOVER_VERSIONS_BYTES  256u
+constexpr uint32_t FAILOVER_REPETITIONS_MAX = 1000;
+constexpr uint32_t FAILOVER_VERSIONS_BYTES = 256;
 
 enum failover_kind {
     FAILOVER_KILL,

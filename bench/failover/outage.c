@@ -3,7 +3,7 @@
 
 #include "engine/base/min_max.h"
 
-#define STEP_MIN_NS 1000000u
+constexpr uint32_t STEP_MIN_NS = 1'000'000;
 
 struct outage outage_find(const struct ledger *ledger, const struct outage_cause *cause)
 {

@@ -10,8 +10,8 @@
 #include "bench/failover/ledger.h"
 #include "bench/result/pauses.h"
 
-#define OUTAGE_STEPS_MAX 256u
-#define OUTAGE_BOUND     3u /* The goal for the median, in longest election timeouts. */
+constexpr uint32_t OUTAGE_STEPS_MAX = 256;
+constexpr uint32_t OUTAGE_BOUND = 3; /* The goal for the median, in longest election timeouts. */
 
 /* The moment at which the leader was stopped. */
 struct outage_cause {

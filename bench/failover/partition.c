@@ -13,9 +13,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DESCRIPTORS_MAX 64 /* A node starts with three and opens about ten. */
-#define SOURCE_PORT_AT  0u /* The filter of a UDP socket sees the UDP header first. */
-#define TARGET_PORT_AT  2u
+constexpr int DESCRIPTORS_MAX = 64;    /* A node starts with three and opens about ten. */
+constexpr uint32_t SOURCE_PORT_AT = 0; /* The filter of a UDP socket sees the UDP header first. */
+constexpr uint32_t TARGET_PORT_AT = 2;
 
 static int fail(const char *call, int error, struct fault *fault)
 {

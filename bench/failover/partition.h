@@ -11,7 +11,7 @@
 #include "bench/processes/node_processes.h"
 #include "net/kernel/filter.h"
 
-#define PARTITION_CLIENTS 2u
+constexpr uint32_t PARTITION_CLIENTS = 2;
 
 struct partition_socket {
     int descriptor;       /* A copy, which the partition owns. */

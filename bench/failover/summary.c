@@ -11,7 +11,7 @@
 
 #include <inttypes.h>
 
-#define ERRORS_TEXT_BYTES 192u
+constexpr uint32_t ERRORS_TEXT_BYTES = 192;
 
 /* Of all repetitions together. The times are 0 if there is none. */
 struct totals {

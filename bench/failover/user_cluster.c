@@ -10,11 +10,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#define VOTERS_MIN       3u
-#define COMMAND_WAIT_S   120u
-#define COMMAND_AGAIN_NS 1000000u
-#define RETURN_WAIT_NS   (300 * NS_PER_SEC) /* A machine may have to boot. */
-#define VARIABLE_BYTES   (CONFIG_HOST_BYTES + 32u)
+constexpr uint32_t VOTERS_MIN = 3;
+constexpr uint32_t COMMAND_WAIT_S = 120;
+constexpr uint32_t COMMAND_AGAIN_NS = 1'000'000;
+constexpr uint64_t RETURN_WAIT_NS = 300 * NS_PER_SEC; /* A machine may have to boot. */
+constexpr uint32_t VARIABLE_BYTES = CONFIG_HOST_BYTES + 32u;
 
 /* ---- The commands. ---- */
 

@@ -13,11 +13,11 @@
 
 /* The cookie of a write has the id of its first round or probe, their count, and its owner: the
  * number of the node that leads the rounds, or OWNER_PROBE. */
-#define COUNT_SHIFT     48u
-#define BUSY_ROUNDS_MAX 2u /* Small rounds in flight while the disk works. */
-#define OWNER_SHIFT     56u
-#define OWNER_PROBE     VOTERS_MAX
-#define ID_MAX          ((1ull << COUNT_SHIFT) - 1)
+constexpr uint32_t COUNT_SHIFT = 48;
+constexpr uint32_t BUSY_ROUNDS_MAX = 2; /* Small rounds in flight while the disk works. */
+constexpr uint32_t OWNER_SHIFT = 56;
+constexpr uint32_t OWNER_PROBE = VOTERS_MAX;
+constexpr uint64_t ID_MAX = (1ull << COUNT_SHIFT) - 1;
 
 uint64_t floor_memory_bytes(void)
 {

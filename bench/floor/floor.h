@@ -31,13 +31,14 @@
 
 #include <stdint.h>
 
-#define FLOOR_REQUESTS_MAX LOAD_OUTSTANDING_MAX
-#define FLOOR_ROUNDS_MAX   FLOOR_WRITES_MAX /* In flight. */
-#define FLOOR_ROUND_NS     100000000u /* A round that takes longer has lost a frame, and ends. */
+constexpr uint32_t FLOOR_REQUESTS_MAX = LOAD_OUTSTANDING_MAX;
+#define FLOOR_ROUNDS_MAX FLOOR_WRITES_MAX /* In flight. */
+/* A round that takes longer has lost a frame, and ends. */
+constexpr uint32_t FLOOR_ROUND_NS = 100'000'000;
 /* The longest wait of a loop, which poll_loop_select() cannot wake. */
-#define FLOOR_WAIT_NS    10000000u
-#define FLOOR_WRITES_MAX (DISK_QUEUE_MAX / 2) /* In flight at one node. */
-#define FLOOR_PROBES_MAX 256u                 /* Writes and echoes that a leader times at once. */
+constexpr uint32_t FLOOR_WAIT_NS = 10'000'000;
+constexpr uint32_t FLOOR_WRITES_MAX = DISK_QUEUE_MAX / 2; /* In flight at one node. */
+constexpr uint32_t FLOOR_PROBES_MAX = 256; /* Writes and echoes that a leader times at once. */
 
 struct floor_config {
     uint64_t cluster; /* Frames without this id are dropped. */

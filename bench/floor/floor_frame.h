@@ -9,8 +9,8 @@
 
 #include <stdint.h>
 
-#define FLOOR_MAGIC           0x4c464854u /* "THFL" */
-#define FLOOR_FRAME_BYTES_MIN 24u
+constexpr uint32_t FLOOR_MAGIC = 0x4c464854; /* "THFL" */
+constexpr uint32_t FLOOR_FRAME_BYTES_MIN = 24;
 
 /* Whether the port may join the frames of a round into runs (net/udp/joining.h). */
 enum { FLOOR_IN_RUNS, FLOOR_SINGLY };

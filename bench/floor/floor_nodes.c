@@ -20,8 +20,9 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define START_WAIT_NS 60000000000ull /* For each process; they write their files meanwhile. */
-#define NAP_NS        1000000
+/* For each process; they write their files meanwhile. */
+constexpr uint64_t START_WAIT_NS = 60'000'000'000;
+constexpr int NAP_NS = 1'000'000;
 
 enum process_state { PROCESS_STARTING, PROCESS_FAILED, PROCESS_READY, PROCESS_POLLING };
 

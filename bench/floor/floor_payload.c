@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#define HUGE_PAGE_BYTES (2ull * 1024 * 1024)
+constexpr uint64_t HUGE_PAGE_BYTES = 2ull * 1024 * 1024;
 /* The kernel uses a huge page only where a mapping covers an aligned range of its size. This many
  * bytes contain such a range, wherever they begin. */
-#define ROOM_BYTES (2 * HUGE_PAGE_BYTES)
+constexpr uint64_t ROOM_BYTES = 2 * HUGE_PAGE_BYTES;
 
 uint64_t floor_payload_memory_bytes(void)
 {

@@ -7,17 +7,17 @@
 
 #include <string.h>
 
-#define PART_MIN_NS   20000000u
-#define PART_SHARE    25u         /* Each part takes this fraction of the rounds' time. */
-#define PART_MAX_NS   1000000000u /* Longest wait for enough answers. */
-#define ROUND_WAIT_NS 1000000000u /* Then a record has been lost with its round. */
-#define CATCH_UP_NS   250000000u
+constexpr uint32_t PART_MIN_NS = 20'000'000;
+constexpr uint32_t PART_SHARE = 25; /* Each part takes this fraction of the rounds' time. */
+constexpr uint32_t PART_MAX_NS = 1'000'000'000;   /* Longest wait for enough answers. */
+constexpr uint32_t ROUND_WAIT_NS = 1'000'000'000; /* Then a record has been lost with its round. */
+constexpr uint32_t CATCH_UP_NS = 250'000'000;
 /* A server is silent if it answers none of this many questions. The first waits this long, and each
  * further one twice as long as the one before. */
-#define ATTEMPTS_MAX 8u
-#define ATTEMPT_NS   10000000ull
+constexpr uint32_t ATTEMPTS_MAX = 8;
+constexpr uint64_t ATTEMPT_NS = 10'000'000;
 /* A closed loop fills its frames, so the ports have room for this much. `--rate max` needs it. */
-#define PACKED_BYTES_MAX (4u * WRITER_WINDOW_BYTES_MAX)
+constexpr uint32_t PACKED_BYTES_MAX = 4u * WRITER_WINDOW_BYTES_MAX;
 
 void floor_run_give_up(struct floor_run *floor, const char *why)
 {

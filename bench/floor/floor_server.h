@@ -10,7 +10,7 @@
 #include "bench/floor/floor.h"
 #include "bench/ports/ports.h"
 
-#define FLOOR_SERVER_FILE_BYTES (16u * 1024u * 1024u)
+constexpr uint32_t FLOOR_SERVER_FILE_BYTES = 16u * 1024u * 1024u;
 
 struct floor_server_config {
     struct floor_config floor; /* `leader` is this server. With port 0 the kernel chooses one. */

@@ -7,18 +7,18 @@
 
 /* Without its largest step, the rise must exceed all of these. The share finds a rate that is half
  * a percent above the capacity. The other two keep the noise of short or sparse runs out. */
-#define RISE_SHARE_MIN   0.004 /* Of the schedule's length. */
-#define RISE_MIN_NS      2000000.0
-#define RISE_RECORDS_MIN 4.0 /* Mean gaps between two records. */
+constexpr double RISE_SHARE_MIN = 0.004; /* Of the schedule's length. */
+constexpr double RISE_MIN_NS = 2000000.0;
+constexpr double RISE_RECORDS_MIN = 4.0; /* Mean gaps between two records. */
 
 /* A rise of RISE_MIN_NS is enough if it lasted this many parts in a row, up to the last. */
-#define STEADY_PARTS 10u
+constexpr uint32_t STEADY_PARTS = 10;
 
 /* The waiting records must grow in each of the last periods, by this share of those that were due.
  */
-#define QUEUE_PERIODS      3u
-#define QUEUE_PERIOD_PARTS 3u
-#define QUEUE_SHARE_MIN    0.05
+constexpr uint32_t QUEUE_PERIODS = 3;
+constexpr uint32_t QUEUE_PERIOD_PARTS = 3;
+constexpr double QUEUE_SHARE_MIN = 0.05;
 
 void backlog_begin(struct backlog *backlog, uint64_t now_ns, uint64_t length_ns)
 {

@@ -13,9 +13,9 @@
 
 #include <stdint.h>
 
-#define BACKLOG_PARTS        20u
-#define BACKLOG_PART_SAMPLES 10u /* Of the number of waiting records. */
-#define BACKLOG_SAMPLES      (BACKLOG_PARTS * BACKLOG_PART_SAMPLES)
+constexpr uint32_t BACKLOG_PARTS = 20;
+constexpr uint32_t BACKLOG_PART_SAMPLES = 10; /* Of the number of waiting records. */
+constexpr uint32_t BACKLOG_SAMPLES = BACKLOG_PARTS * BACKLOG_PART_SAMPLES;
 
 struct backlog {
     uint64_t begin_ns;

@@ -3,7 +3,7 @@
 
 #include "engine/base/clock.h"
 
-#define WAKE_EARLY_NS 100000u
+constexpr uint32_t WAKE_EARLY_NS = 100'000;
 
 uint64_t driver_memory_bytes(void)
 {

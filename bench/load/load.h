@@ -25,9 +25,10 @@
 
 #include <stdint.h>
 
-#define LOAD_RATE_MAX   100000000u /* Records a second. */
-#define LOAD_ENDLESS    UINT64_MAX /* As a length: until load_stop(). */
-#define LOAD_BUSY_SHARE 0.9        /* A generator with work for more of the time is saturated. */
+constexpr uint32_t LOAD_RATE_MAX = 100'000'000; /* Records a second. */
+constexpr uint64_t LOAD_ENDLESS = UINT64_MAX;   /* As a length: until load_stop(). */
+/* A generator with work for more of the time is saturated. */
+constexpr double LOAD_BUSY_SHARE = 0.9;
 
 struct load_config {
     bool closed;

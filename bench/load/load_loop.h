@@ -14,8 +14,8 @@
 #include <signal.h>
 
 /* The longest waits: between two iterations, and for answers after an interrupt. */
-#define LOAD_LOOP_WAIT_NS        50000000u
-#define LOAD_LOOP_INTERRUPTED_NS 1000000000u
+constexpr uint32_t LOAD_LOOP_WAIT_NS = 50'000'000;
+constexpr uint32_t LOAD_LOOP_INTERRUPTED_NS = 1'000'000'000;
 
 struct load_plan {
     struct load *load;

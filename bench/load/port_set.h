@@ -13,7 +13,7 @@
 #include "engine/config/config.h"
 #include "net/nic.h"
 
-#define PORT_SET_READY_MAX 32u
+constexpr uint32_t PORT_SET_READY_MAX = 32;
 
 /* All zero is a closed set. */
 struct port_set {

@@ -4,8 +4,8 @@
 #include <string.h>
 
 /* The id is stored scrambled, so that a system that compresses gains nothing from it. */
-#define SCRAMBLE   0x9e3779b97f4a7c15ull
-#define UNSCRAMBLE 0xf1de83e19937733dull
+constexpr uint64_t SCRAMBLE = 0x9e3779b97f4a7c15;
+constexpr uint64_t UNSCRAMBLE = 0xf1de83e19937733d;
 static_assert(1 == SCRAMBLE * UNSCRAMBLE, "the factors are inverse modulo 2^64");
 
 /* One register of SSE2 or NEON. */

@@ -10,9 +10,9 @@
 
 #include <stdint.h>
 
-#define RECORD_PAYLOAD_NUMBERED_BYTES 16u
-#define RECORD_ID_NUMBER_BITS         53u
-#define LOAD_WRITERS_MAX              (1u << (64u - RECORD_ID_NUMBER_BITS))
+constexpr uint32_t RECORD_PAYLOAD_NUMBERED_BYTES = 16;
+constexpr uint32_t RECORD_ID_NUMBER_BITS = 53;
+constexpr uint32_t LOAD_WRITERS_MAX = 1u << (64u - RECORD_ID_NUMBER_BITS);
 
 /* For writer 0 the id is the number. */
 static inline uint64_t record_id(uint32_t writer, uint64_t number)

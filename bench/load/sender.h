@@ -11,7 +11,7 @@
 #include "engine/base/fault.h"
 
 /* The longest wait for a system that does not answer. */
-#define SENDER_PATIENCE_NS 10000000000ull
+constexpr uint64_t SENDER_PATIENCE_NS = 10'000'000'000;
 
 struct sender {
     void *context;

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define STOP_NAP_NS 1000000u
+constexpr uint32_t STOP_NAP_NS = 1'000'000;
 
 static void print_line(const struct ticker_line *line)
 {

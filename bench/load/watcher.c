@@ -12,8 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LAST_SAMPLE_WAIT_NS 1000000000u
-#define LAST_SAMPLE_NAP_NS  200000u
+constexpr uint32_t LAST_SAMPLE_WAIT_NS = 1'000'000'000;
+constexpr uint32_t LAST_SAMPLE_NAP_NS = 200'000;
 
 uint64_t watcher_memory_bytes(void)
 {

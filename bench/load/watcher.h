@@ -18,8 +18,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define WATCHER_PERIOD_NS   2000000u /* It takes about half a percent of its CPU. */
-#define WATCHER_SAMPLES_MAX 1024u    /* That wait for the sender's loop. */
+constexpr uint32_t WATCHER_PERIOD_NS = 2'000'000; /* It takes about half a percent of its CPU. */
+constexpr uint32_t WATCHER_SAMPLES_MAX = 1024;    /* That wait for the sender's loop. */
 
 struct watcher {
     struct ring samples;

@@ -10,9 +10,9 @@
 #include <string.h>
 #include <time.h>
 
-#define TEXT_BYTES    64u
-#define SECONDS_MAX   1e10
-#define START_WAIT_NS (NS_PER_SEC * 24 * 3600)
+constexpr uint32_t TEXT_BYTES = 64;
+constexpr double SECONDS_MAX = 1e10;
+constexpr uint64_t START_WAIT_NS = NS_PER_SEC * 24 * 3600;
 
 int generator_read_number(const struct option_row *row,
                           const char *text,

@@ -4,7 +4,7 @@
 
 #include "bench/options/options.h"
 
-#define GENERATORS_MAX 64u
+constexpr uint32_t GENERATORS_MAX = 64;
 
 /* "2/3" into a struct result_generator; a time into nanoseconds since 1970. */
 option_reader generator_read_number, generator_read_start;

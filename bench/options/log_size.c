@@ -8,11 +8,11 @@
 #include <math.h>
 
 /* What three durable logs on one disk reach (docs/performance.md), with some room. */
-#define ENTRIES_PER_S 12000.0
-#define BYTES_PER_S   448e6
+constexpr double ENTRIES_PER_S = 12000.0;
+constexpr double BYTES_PER_S = 448e6;
 
-#define SEGMENTS   64u /* Of one log, about, unless they would be too small. */
-#define STEP_BYTES (64ull << 20)
+constexpr uint32_t SEGMENTS = 64; /* Of one log, about, unless they would be too small. */
+constexpr uint64_t STEP_BYTES = 64ull << 20;
 
 uint64_t log_size_for(const struct load_config *load, uint32_t record_bytes, uint64_t free_bytes)
 {

@@ -9,8 +9,8 @@
 
 #include "bench/load/load.h"
 
-#define LOG_SIZE_MIN_BYTES (256ull << 20)
-#define LOG_SIZE_MAX_BYTES (4ull << 30)
+constexpr uint64_t LOG_SIZE_MIN_BYTES = 256ull << 20;
+constexpr uint64_t LOG_SIZE_MAX_BYTES = 4ull << 30;
 
 /* Return a size that holds the load. Returns LOG_SIZE_MIN_BYTES if that takes more than
  * LOG_SIZE_MAX_BYTES, or more than half of `free_bytes`, the room on the disk for each log. */

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
-#define LARGE_BYTES_PER_S (50u << 20) /* The default load of large records. */
+constexpr uint32_t LARGE_BYTES_PER_S = 50u << 20; /* The default load of large records. */
 
 /* ---- Flags. ---- */
 

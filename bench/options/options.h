@@ -16,7 +16,7 @@
 
 #define OPTIONS_NODES "1 to 7; an even number outlives no more failures than one fewer"
 
-#define OPTIONS_CPUS_MAX ((VOTERS_MAX + 1) * GROUPS_MAX)
+constexpr uint32_t OPTIONS_CPUS_MAX = (VOTERS_MAX + 1) * GROUPS_MAX;
 
 struct options_cpus {
     uint32_t count; /* 0: not given. */

@@ -6,8 +6,8 @@
 
 #include "bench/options/options.h"
 
-#define OPTIONS_READERS_MAX    8u
-#define OPTIONS_NAME_BYTES_MAX 80u
+constexpr uint32_t OPTIONS_READERS_MAX = 8;
+constexpr uint32_t OPTIONS_NAME_BYTES_MAX = 80;
 
 /* The flags of `bench run`, and those of them that say what is measured. */
 extern const struct option_row options_run_table[];

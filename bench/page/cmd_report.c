@@ -15,8 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PAGE_NAME  "report.html"
-#define PATH_BYTES (2ul * PATH_MAX)
+#define PAGE_NAME "report.html"
+constexpr uint64_t PATH_BYTES = 2ul * PATH_MAX;
 
 struct report_flags {
     struct option_words paths;

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#define JSON_DIGITS 12
+constexpr int JSON_DIGITS = 12;
 
 /* It has a {{name}} for each part. */
 static const unsigned char page_template[] = {

@@ -14,7 +14,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define CONNECTION_READ_BYTES 65536u /* A good size for the buffer of connection_receive(). */
+/* A good size for the buffer of connection_receive(). */
+constexpr uint32_t CONNECTION_READ_BYTES = 65536;
 
 /* Bytes that grow at the end. All zero is an empty buffer. */
 struct byte_buffer {

@@ -40,12 +40,13 @@ enum {
     STATUS_RESPONSE_LEADER = 4,
 };
 
-#define TXN_OPERATIONS_MAX    128u /* The default of etcd's --max-txn-ops. */
-#define RECORD_OVERHEAD_BYTES (4 * PROTOBUF_FIELD_BYTES_MAX + 8) /* Four fields and a key. */
-#define QUERY_BYTES           64u
-#define URL_BYTES             32u
-#define MEMBER_BYTES          (URL_BYTES + 16u)
-#define NO_FSYNC_FLAG         "-unsafe-no-fsync"
+constexpr uint32_t TXN_OPERATIONS_MAX = 128; /* The default of etcd's --max-txn-ops. */
+/* Four fields and a key. */
+constexpr uint32_t RECORD_OVERHEAD_BYTES = 4 * PROTOBUF_FIELD_BYTES_MAX + 8;
+constexpr uint32_t QUERY_BYTES = 64;
+constexpr uint32_t URL_BYTES = 32;
+constexpr uint32_t MEMBER_BYTES = URL_BYTES + 16u;
+#define NO_FSYNC_FLAG "-unsafe-no-fsync"
 
 struct etcd {
     struct peer_group group;

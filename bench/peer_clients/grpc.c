@@ -11,7 +11,7 @@
 #include <string.h>
 
 /* So large that no response waits for a WINDOW_UPDATE of this client. */
-#define RECEIVE_WINDOW_BYTES (1 << 30)
+constexpr int RECEIVE_WINDOW_BYTES = 1 << 30;
 
 /* ---- Callbacks of libnghttp2, which dictates their parameters. ---- */
 

@@ -9,9 +9,10 @@
 #include "bench/peer_clients/connection.h"
 #include "bench/peer_clients/protobuf.h"
 
-#define GRPC_PREFIX_BYTES   5u   /* Before each message: a flag for compression, and the length. */
-#define GRPC_RESPONSE_BYTES 256u /* A call keeps this much of its response. */
-#define GRPC_ERROR_BYTES    96u
+/* Before each message: a flag for compression, and the length. */
+constexpr uint32_t GRPC_PREFIX_BYTES = 5;
+constexpr uint32_t GRPC_RESPONSE_BYTES = 256; /* A call keeps this much of its response. */
+constexpr uint32_t GRPC_ERROR_BYTES = 96;
 
 /* The status codes that callers distinguish. */
 enum grpc_status {

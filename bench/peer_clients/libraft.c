@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PROGRAM      "thole-libraft"
-#define NUMBER_BYTES 12u
+#define PROGRAM "thole-libraft"
+constexpr uint32_t NUMBER_BYTES = 12;
 
 struct libraft {
     struct peer_group group;

@@ -16,13 +16,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define STREAM       "log"
-#define REPLICAS_MAX 5u
-#define LINE_BYTES   256u
-#define VERSION_NS   (25 * NS_PER_SEC)
-#define ANSWER_NS    (2 * NS_PER_SEC) /* Servers without a leader ignore a query. */
-#define AGAIN_NS     (50 * NS_PER_MS)
-#define QUERY_MARK   'q' /* It precedes a query's number where a record has its sequence. */
+#define STREAM "log"
+constexpr uint32_t REPLICAS_MAX = 5;
+constexpr uint32_t LINE_BYTES = 256;
+constexpr uint64_t VERSION_NS = 25 * NS_PER_SEC;
+constexpr uint64_t ANSWER_NS = 2 * NS_PER_SEC; /* Servers without a leader ignore a query. */
+constexpr uint64_t AGAIN_NS = 50 * NS_PER_MS;
+constexpr int QUERY_MARK = 'q'; /* It precedes a query's number where a record has its sequence. */
 
 struct nats {
     struct peer_group group;

@@ -12,10 +12,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define WAIT_LIMIT_S 60u
-#define WAIT_NAP_MS  5
-#define EVENTS_MAX   64   /* Of one peer_group_poll(). */
-#define EXIT_WAIT_MS 200u /* A process closes its sockets before its parent can see its end. */
+constexpr uint32_t WAIT_LIMIT_S = 60;
+constexpr int WAIT_NAP_MS = 5;
+constexpr int EVENTS_MAX = 64; /* Of one peer_group_poll(). */
+/* A process closes its sockets before its parent can see its end. */
+constexpr uint32_t EXIT_WAIT_MS = 200;
 
 int peer_group_open(struct peer_group *group,
                     const struct peer_group_kind *kind,

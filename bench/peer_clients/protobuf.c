@@ -5,13 +5,13 @@
 
 /* A tag is the field's number, followed by one of these in the lowest three bits. */
 enum field_type { TYPE_VARINT = 0, TYPE_FIXED_64 = 1, TYPE_BYTES = 2, TYPE_FIXED_32 = 5 };
-#define TYPE_BITS 3u
-#define TYPE_MASK 7u
+constexpr uint32_t TYPE_BITS = 3;
+constexpr uint32_t TYPE_MASK = 7;
 
 /* A varint has seven bits in each byte, the lowest first. The eighth bit says that more follow. */
-#define VARINT_BITS 7u
-#define VARINT_MASK 0x7fu
-#define VARINT_MORE 0x80u
+constexpr uint32_t VARINT_BITS = 7;
+constexpr uint32_t VARINT_MASK = 0x7f;
+constexpr uint32_t VARINT_MORE = 0x80;
 
 struct field_value {
     uint64_t number;

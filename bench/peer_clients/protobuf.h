@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PROTOBUF_FIELD_BYTES_MAX 15u /* A tag, and a varint or a length. */
+constexpr uint32_t PROTOBUF_FIELD_BYTES_MAX = 15; /* A tag, and a varint or a length. */
 
 struct protobuf_bytes {
     const uint8_t *data;

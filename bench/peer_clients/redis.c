@@ -19,12 +19,13 @@
 
 /* Redis reads about this much from each connection, and then flushes once for all of them. A larger
  * batch would wait for several flushes in a row. */
-#define BATCH_BYTES_MAX 32768u
+constexpr uint32_t BATCH_BYTES_MAX = 32768;
 
-#define CLIENTS_MAX   256u /* Batches in flight. The usual limit of descriptors is 1024. */
-#define NUMBER_BYTES  24u
-#define COMMAND_BYTES 64u
-#define LIST_KEY      "log"
+/* Batches in flight. The usual limit of descriptors is 1024. */
+constexpr uint32_t CLIENTS_MAX = 256;
+constexpr uint32_t NUMBER_BYTES = 24;
+constexpr uint32_t COMMAND_BYTES = 64;
+#define LIST_KEY "log"
 
 struct client {
     struct connection connection; /* First, so that a ready connection is its client. */

@@ -19,15 +19,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DPDK_PORTS_MAX  32u  /* RTE_MAX_ETHPORTS, as distributions build DPDK. */
-#define GREETINGS_MAX   400u /* Rounds in which every port greets every other. */
-#define GREETING_NAP_NS 5000000
-#define LOOPBACK        0x7f000001u
-#define IPV4_BASE       0xc6120000u /* 198.18.0.N, reserved for benchmarks (RFC 2544). */
-#define CLIENT_HOST     100u
-#define UDP_PORT        7000u
-#define NUMBER_MARK     "%d"
-#define OWN_NICS        ":p" NUMBER_MARK
+constexpr uint32_t DPDK_PORTS_MAX = 32; /* RTE_MAX_ETHPORTS, as distributions build DPDK. */
+constexpr uint32_t GREETINGS_MAX = 400; /* Rounds in which every port greets every other. */
+constexpr int GREETING_NAP_NS = 5'000'000;
+constexpr uint32_t LOOPBACK = 0x7f000001;
+constexpr uint32_t IPV4_BASE = 0xc6120000; /* 198.18.0.N, reserved for benchmarks (RFC 2544). */
+constexpr uint32_t CLIENT_HOST = 100;
+constexpr uint32_t UDP_PORT = 7000;
+#define NUMBER_MARK "%d"
+#define OWN_NICS    ":p" NUMBER_MARK
 
 static_assert(VOTERS_MAX + 1 <= VETH_COUNT_MAX, "every port has an interface");
 static_assert(CLIENT_HOST > VOTERS_MAX, "the client's address is not a node's");

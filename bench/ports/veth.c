@@ -14,9 +14,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define COMMAND_BYTES 128u
-#define OUTPUT_BYTES  256u
-#define NAPS_MAX      5000u /* Of 1 ms. The kernel may need a second to report a carrier. */
+constexpr uint32_t COMMAND_BYTES = 128;
+constexpr uint32_t OUTPUT_BYTES = 256;
+constexpr uint32_t NAPS_MAX = 5000; /* Of 1 ms. The kernel may need a second to report a carrier. */
 
 int veth_enter_namespace(bool needs_root, struct fault *fault)
 {

@@ -18,7 +18,7 @@
 
 #include <stdint.h>
 
-#define VETH_COUNT_MAX 16u
+constexpr uint32_t VETH_COUNT_MAX = 16;
 
 /* Enter a new network namespace. A user who is not root gets a user namespace too, and is root
  * there. That is enough for everything except BPF, so `needs_root` refuses it. Returns 0, or -errno

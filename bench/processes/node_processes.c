@@ -16,10 +16,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define HEALTHY_WAIT_NS   30000000000ull /* Beside the time for elections. */
-#define HEALTHY_ELECTIONS 10u
-#define NAP_NS            10000000u
-#define NUMBER_BYTES      16u
+constexpr uint64_t HEALTHY_WAIT_NS = 30'000'000'000; /* Beside the time for elections. */
+constexpr uint32_t HEALTHY_ELECTIONS = 10;
+constexpr uint32_t NAP_NS = 10'000'000;
+constexpr uint32_t NUMBER_BYTES = 16;
 
 /* ---- The configuration file. ---- */
 

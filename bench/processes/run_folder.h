@@ -8,7 +8,8 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 
-#define RUN_FOLDER_PATH_BYTES 1024u /* Leaves room for the names below it in PATH_MAX. */
+/* Leaves room for the names below it in PATH_MAX. */
+constexpr uint32_t RUN_FOLDER_PATH_BYTES = 1024;
 
 struct run_folder {
     char path[RUN_FOLDER_PATH_BYTES]; /* Absolute; "": not open. */

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#define WAIT_MAX_NS 50000000u /* Then the thread looks at feed->stop again. */
+constexpr uint32_t WAIT_MAX_NS = 50'000'000; /* Then the thread looks at feed->stop again. */
 
 static void receive_record(void *context, const struct fetch_record *record)
 {

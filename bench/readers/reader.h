@@ -15,7 +15,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#define READER_DUE_SLOTS (1u << 20) /* Newest records whose due time is known. */
+constexpr uint32_t READER_DUE_SLOTS = 1u << 20; /* Newest records whose due time is known. */
 
 /* What the sender shares with all readers. */
 struct reader_feed {

@@ -7,9 +7,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define PROGRESS_WAIT_NS 10000000000ull /* Longest wait for a reply that a tail reader needs. */
-#define REST_WAIT_NS     5000000000ull  /* Longest wait for the catch-up reader after the load. */
-#define NAP_NS           200000
+/* Longest wait for a reply that a tail reader needs. */
+constexpr uint64_t PROGRESS_WAIT_NS = 10'000'000'000;
+/* Longest wait for the catch-up reader after the load. */
+constexpr uint64_t REST_WAIT_NS = 5'000'000'000;
+constexpr int NAP_NS = 200'000;
 
 struct readers {
     struct reader_feed feed;

@@ -14,9 +14,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define DEPTH_MAX     64u /* Of the processes below a server. */
-#define FILE_BYTES    512u
-#define FLUSHES_FIELD 15u /* In a device's statistics, from 0. Linux has it since 5.5. */
+constexpr uint32_t DEPTH_MAX = 64; /* Of the processes below a server. */
+constexpr uint32_t FILE_BYTES = 512;
+/* In a device's statistics, from 0. Linux has it since 5.5. */
+constexpr uint32_t FLUSHES_FIELD = 15;
 
 static const struct cost_count unknown = {.known = false};
 static const struct cost_count zero = {.known = true};

@@ -14,8 +14,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define COST_PATH_BYTES 96u
-#define COST_NO_LEADER  UINT32_MAX
+constexpr uint32_t COST_PATH_BYTES = 96;
+constexpr uint32_t COST_NO_LEADER = UINT32_MAX;
 
 struct cost_count {
     bool known;

@@ -19,14 +19,14 @@
 #include <stdlib.h>
 #include <zlib.h>
 
-#define ENCODED_COOKIE          0x1c849313u
-#define COMPRESSED_COOKIE       0x1c849314u
-#define ENCODED_HEADER_BYTES    40u
-#define COMPRESSED_HEADER_BYTES 8u
-#define SIGNIFICANT_DIGITS      3u
-#define DOUBLE_ONE              0x3ff0000000000000ull /* The bits of 1.0. */
-#define COUNT_BYTES_MAX         5u                    /* 32 bits and a sign, 7 bits a byte. */
-#define ENCODED_BYTES_MAX       (ENCODED_HEADER_BYTES + HISTOGRAM_COUNTERS * COUNT_BYTES_MAX)
+constexpr uint32_t ENCODED_COOKIE = 0x1c849313;
+constexpr uint32_t COMPRESSED_COOKIE = 0x1c849314;
+constexpr uint32_t ENCODED_HEADER_BYTES = 40;
+constexpr uint32_t COMPRESSED_HEADER_BYTES = 8;
+constexpr uint32_t SIGNIFICANT_DIGITS = 3;
+constexpr uint64_t DOUBLE_ONE = 0x3ff0000000000000; /* The bits of 1.0. */
+constexpr uint32_t COUNT_BYTES_MAX = 5;             /* 32 bits and a sign, 7 bits a byte. */
+constexpr uint32_t ENCODED_BYTES_MAX = ENCODED_HEADER_BYTES + HISTOGRAM_COUNTERS * COUNT_BYTES_MAX;
 
 struct buffers {
     uint8_t encoded[ENCODED_BYTES_MAX];

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define LENGTH_MIN_NS 1000u
+constexpr uint32_t LENGTH_MIN_NS = 1000;
 
 /* Return how many intervals of this length it takes to cover `duration_ns`. */
 static uint64_t count_for(uint64_t duration_ns, uint64_t length_ns)

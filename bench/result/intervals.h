@@ -14,8 +14,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define INTERVALS_MAX       120u /* Of the schedule. */
-#define INTERVALS_SLOTS_MAX 144u /* With those after it. The last one has no end. */
+constexpr uint32_t INTERVALS_MAX = 120;       /* Of the schedule. */
+constexpr uint32_t INTERVALS_SLOTS_MAX = 144; /* With those after it. The last one has no end. */
 
 struct interval_counts {
     uint64_t acked;

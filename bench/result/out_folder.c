@@ -16,9 +16,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NAME_BYTES_MAX 64u /* Of a file in the folder, with its slash and its terminator. */
-#define FILE_COUNT     8u
-#define RESULT_NAME    "result.json"
+/* Of a file in the folder, with its slash and its terminator. */
+constexpr uint32_t NAME_BYTES_MAX = 64;
+constexpr uint32_t FILE_COUNT = 8;
+#define RESULT_NAME "result.json"
 
 /* One file of the folder. */
 struct out_file {

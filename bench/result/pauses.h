@@ -25,26 +25,28 @@
 /* A pause counts from this length on; the second bound is for a sender that shares its CPUs with
  * processes of nodes. Shorter pauses, from PAUSES_GAP_MIN_NS on, are only excluded from the
  * sender's delay. */
-#define PAUSES_MIN_NS        250000u
-#define PAUSES_BESIDE_MIN_NS 1000000u
-#define PAUSES_GAP_MIN_NS    50000u
+constexpr uint32_t PAUSES_MIN_NS = 250'000;
+constexpr uint32_t PAUSES_BESIDE_MIN_NS = 1'000'000;
+constexpr uint32_t PAUSES_GAP_MIN_NS = 50000;
 
 /* The replicas pause when their waits for a CPU between two samples add up to
  * PAUSES_REPLICAS_MIN_NS. The first PAUSES_TURN_NS of each wait do not count, because the kernel's
  * workers for the disk use the same CPU. */
-#define PAUSES_REPLICAS_MIN_NS 1000000u
-#define PAUSES_TURN_NS         50000u
+constexpr uint32_t PAUSES_REPLICAS_MIN_NS = 1'000'000;
+constexpr uint32_t PAUSES_TURN_NS = 50000;
 
 /* The begin of a pause is known to one period of the watcher. */
-#define PAUSES_REST_MAX_NS 2000000u
+constexpr uint32_t PAUSES_REST_MAX_NS = 2'000'000;
 
-#define PAUSES_INCLUDED_RATIO 1.10
+constexpr double PAUSES_INCLUDED_RATIO = 1.10;
 
-#define PAUSES_LISTED_MAX    4096u
-#define PAUSES_OF_RECORD_MAX 64u    /* Of one record, the latest that are taken out of it. */
-#define PAUSES_GAPS_MAX      256u   /* Gaps whose reason is not known yet. */
-#define PAUSES_RECENT        1024u  /* Pauses that a record is compared with. */
-#define PAUSES_RECORDS_MAX   65536u /* Waiting records, or groups that were due together. */
+constexpr uint32_t PAUSES_LISTED_MAX = 4096;
+/* Of one record, the latest that are taken out of it. */
+constexpr uint32_t PAUSES_OF_RECORD_MAX = 64;
+constexpr uint32_t PAUSES_GAPS_MAX = 256; /* Gaps whose reason is not known yet. */
+constexpr uint32_t PAUSES_RECENT = 1024;  /* Pauses that a record is compared with. */
+/* Waiting records, or groups that were due together. */
+constexpr uint32_t PAUSES_RECORDS_MAX = 65536;
 
 static_assert((PAUSES_RECENT & (PAUSES_RECENT - 1)) == 0, "slot = number & (max - 1)");
 static_assert((PAUSES_RECORDS_MAX & (PAUSES_RECORDS_MAX - 1)) == 0, "slot = number & (max - 1)");

@@ -5,7 +5,7 @@
 #include "engine/base/limits.h"
 #include "engine/base/min_max.h"
 
-#define ALL_WRITES UINT64_MAX
+constexpr uint64_t ALL_WRITES = UINT64_MAX;
 
 /* The least value that a majority of the values does not exceed. */
 static uint64_t quorum_value(const uint64_t *values, uint32_t count)

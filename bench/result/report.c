@@ -16,8 +16,8 @@
 #define YELLOW "\033[1;33m"
 #define PLAIN  "\033[0m"
 
-#define LATE_SHARE_MIN  0.01  /* A few answers come after the end of every load. */
-#define SECONDS_FROM_NS 999e6 /* More microseconds do not fit into a column. */
+constexpr double LATE_SHARE_MIN = 0.01;   /* A few answers come after the end of every load. */
+constexpr double SECONDS_FROM_NS = 999e6; /* More microseconds do not fit into a column. */
 
 typedef const char *cost_format(uint64_t value, char *text);
 

@@ -11,21 +11,22 @@
 #include <time.h>
 
 /* The rules of validity, as in docs/reference/results.md. */
-#define ACKED_MIN        0.99 /* Of the scheduled records. */
-#define DELAY_RATIO_MAX  0.10 /* Delay p99 of the sender to response p99. */
-#define DELAY_P99_MAX_NS 1000000u
+constexpr double ACKED_MIN = 0.99;       /* Of the scheduled records. */
+constexpr double DELAY_RATIO_MAX = 0.10; /* Delay p99 of the sender to response p99. */
+constexpr uint32_t DELAY_P99_MAX_NS = 1'000'000;
 /* A sender that keeps its rate is late by this much, however fast the system is. */
-#define DELAY_USUAL_NS  50000u
-#define UNREAD_MAX      0.01 /* Of the acknowledged records. */
-#define FLOOR_RATIO_MIN 0.95
-#define UNQUEUED_RATIO  0.9 /* Shortest service to its median, above which there is no queue. */
-#define LONG_PAUSE_NS   100000000u /* Of the machine. It can cause an election. */
-#define TIME_SLICE_NS   1e7        /* Shorter pauses of a node are those of a crowded CPU. */
+constexpr uint32_t DELAY_USUAL_NS = 50000;
+constexpr double UNREAD_MAX = 0.01; /* Of the acknowledged records. */
+constexpr double FLOOR_RATIO_MIN = 0.95;
+/* Shortest service to its median, above which there is no queue. */
+constexpr double UNQUEUED_RATIO = 0.9;
+constexpr uint32_t LONG_PAUSE_NS = 100'000'000; /* Of the machine. It can cause an election. */
+constexpr double TIME_SLICE_NS = 1e7; /* Shorter pauses of a node are those of a crowded CPU. */
 /* A node that pauses for this long, and for half of the load, is absent. */
-#define ABSENCE_MIN_S   1.0
-#define RATE_LOAD_MIN_S 0.5 /* A shorter load can fall into one pause of the machine. */
+constexpr double ABSENCE_MIN_S = 1.0;
+constexpr double RATE_LOAD_MIN_S = 0.5; /* A shorter load can fall into one pause of the machine. */
 
-#define STARVED_SHARE_MIN 0.1 /* Of the time. */
+constexpr double STARVED_SHARE_MIN = 0.1; /* Of the time. */
 #define STARVED_RATIO_MIN                                                                          \
     0.8 /* The paused share of the time, to the missing share of the rate.                         \
          */

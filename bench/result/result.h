@@ -21,13 +21,13 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define RESULT_REASONS_MAX 16u
-#define RESULT_LACKS_MAX   (3u * VOTERS_MAX + 4u)
-#define RESULT_TEXT_BYTES  160u
+constexpr uint32_t RESULT_REASONS_MAX = 16;
+constexpr uint32_t RESULT_LACKS_MAX = 3u * VOTERS_MAX + 4u;
+constexpr uint32_t RESULT_TEXT_BYTES = 160;
 
 /* The percentiles of a latency. Those up to p99 can make it untrusted. */
-#define RESULT_PERCENTILES 5u
-#define RESULT_TRUSTED     3u
+constexpr uint32_t RESULT_PERCENTILES = 5;
+constexpr uint32_t RESULT_TRUSTED = 3;
 struct result_percentile {
     const char *key; /* In the JSON object. */
     double at;
@@ -303,15 +303,15 @@ void result_machine(struct result_machine *machine, const char *folder);
 const char *result_arrivals_text(const struct result_config *config, char text[RESULT_TEXT_BYTES]);
 
 /* Write when the load began, as "2026-12-26T20:04:01Z". Returns `text`. */
-#define RESULT_DATE_BYTES 32u
+constexpr uint32_t RESULT_DATE_BYTES = 32;
 const char *result_date_text(const struct result *result, char text[RESULT_DATE_BYTES]);
 
 /* Describe the disk in a few words. */
-#define RESULT_DISK_BYTES (4u * RESULT_TEXT_BYTES)
+constexpr uint32_t RESULT_DISK_BYTES = 4u * RESULT_TEXT_BYTES;
 const char *result_disk_text(const struct disk_device *device, char text[RESULT_DISK_BYTES]);
 
 /* "CPU 1", or "any CPU" for -1. */
-#define RESULT_CPU_BYTES 16u
+constexpr uint32_t RESULT_CPU_BYTES = 16;
 const char *result_cpu_text(int cpu, char text[RESULT_CPU_BYTES]);
 
 /* Print a space and a cell of a table: microseconds, seconds with their unit, or "-" for NAN. */

@@ -8,17 +8,19 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define HOLDS_RATIO 4u   /* To the median. Only a longer stage holds up later records. */
-#define STEP_PARTS  256u /* A step through a histogram is this part of its value. */
+constexpr uint32_t HOLDS_RATIO = 4; /* To the median. Only a longer stage holds up later records. */
+constexpr uint32_t STEP_PARTS = 256; /* A step through a histogram is this part of its value. */
 
-#define USUAL_AT       10.0 /* The percentile of a usual time. A long stall reaches the median. */
-#define TAIL_RATIO     3.0  /* Of the p99 to the usual time. */
-#define TAIL_SHARE_MIN 0.33 /* Of the tail, that a stage must have. A queue prolongs a stall. */
+/* The percentile of a usual time. A long stall reaches the median. */
+constexpr double USUAL_AT = 10.0;
+constexpr double TAIL_RATIO = 3.0; /* Of the p99 to the usual time. */
+/* Of the tail, that a stage must have. A queue prolongs a stall. */
+constexpr double TAIL_SHARE_MIN = 0.33;
 
-#define STALL_RATIO     10u /* To the median write. */
-#define STALL_MIN_NS    5000000u
-#define CROWDED_NS      20000000u /* A shorter pause is most likely a wait for a CPU. */
-#define STALL_SHARE_MIN 0.005     /* Of the records, that long writes must have met. */
+constexpr uint32_t STALL_RATIO = 10; /* To the median write. */
+constexpr uint32_t STALL_MIN_NS = 5'000'000;
+constexpr uint32_t CROWDED_NS = 20'000'000; /* A shorter pause is most likely a wait for a CPU. */
+constexpr double STALL_SHARE_MIN = 0.005;   /* Of the records, that long writes must have met. */
 
 const char *const stages_titles[STAGE_COUNT] = {
     [STAGE_RECEIVE] = "received -> sealed",

@@ -12,7 +12,7 @@
 
 #include <stdint.h>
 
-#define STAGES_TEXT_BYTES 192u
+constexpr uint32_t STAGES_TEXT_BYTES = 192;
 
 /* "submitted -> durable", by enum replica_stage. */
 extern const char *const stages_titles[STAGE_COUNT];

@@ -6,7 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define RANK_SUM_MAX (STATISTICS_EXACT_MAX * (STATISTICS_EXACT_MAX + 1))
+constexpr uint32_t RANK_SUM_MAX = STATISTICS_EXACT_MAX * (STATISTICS_EXACT_MAX + 1);
 
 static int compare_values(const void *left, const void *right)
 {

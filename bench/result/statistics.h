@@ -5,10 +5,12 @@
 #include <jansson.h>
 #include <stdint.h>
 
-#define STATISTICS_VALUES_MAX   2000u /* Of one sample. */
-#define STATISTICS_EXACT_MAX    50u   /* Values of both samples for which the test is exact. */
-#define STATISTICS_LEVEL        0.05  /* The highest p-value that is significant. */
-#define STATISTICS_ENOUGH_COUNT 4u    /* The smallest equal samples that can reach that level. */
+constexpr uint32_t STATISTICS_VALUES_MAX = 2000; /* Of one sample. */
+/* Values of both samples for which the test is exact. */
+constexpr uint32_t STATISTICS_EXACT_MAX = 50;
+constexpr double STATISTICS_LEVEL = 0.05; /* The highest p-value that is significant. */
+/* The smallest equal samples that can reach that level. */
+constexpr uint32_t STATISTICS_ENOUGH_COUNT = 4;
 
 /* The figures are NAN if `count` is 0. */
 struct spread {

@@ -3,9 +3,10 @@
 
 #include <math.h>
 
-#define PARTS       5u
-#define LOAD_MIN_NS 500000000u /* In a shorter load one stall can cover several parts. */
-#define RISE_MAX    1.15       /* From one part to the next. */
+constexpr uint32_t PARTS = 5;
+/* In a shorter load one stall can cover several parts. */
+constexpr uint32_t LOAD_MIN_NS = 500'000'000;
+constexpr double RISE_MAX = 1.15; /* From one part to the next. */
 
 struct rule {
     double percentile;

@@ -9,11 +9,12 @@
 #include <stdio.h>
 
 /* Each of the two floors takes a quarter of the load's duration, within these limits. */
-#define FLOOR_SHARE  4u
-#define FLOOR_MIN_NS 250000000ull
-#define FLOOR_MAX_NS 2500000000ull
+constexpr uint32_t FLOOR_SHARE = 4;
+constexpr uint64_t FLOOR_MIN_NS = 250'000'000;
+constexpr uint64_t FLOOR_MAX_NS = 2'500'000'000;
 
-#define TIMETABLE_GAP_NS 250000000ull /* After a phase, for its last answers and the verifier. */
+/* After a phase, for its last answers and the verifier. */
+constexpr uint64_t TIMETABLE_GAP_NS = 250'000'000;
 
 int run_open_client(struct run *run, struct nic *nic, struct fault *fault)
 {

@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define NAP_NS     20000000u /* Then a waiting thread looks for an interruption. */
-#define NAME_BYTES 16u
+constexpr uint32_t NAP_NS = 20'000'000; /* Then a waiting thread looks for an interruption. */
+constexpr uint32_t NAME_BYTES = 16;
 
 struct member {
     struct team *team;

@@ -32,19 +32,19 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#define CLUSTER          0x7401eu
-#define NODE_COUNT       3u
-#define LOG_BYTES        (256u << 20)
-#define LOG_MEMORY_BYTES (4u << 20)
-#define WALL_OFFSET_NS   (1800000000 * NS_PER_SEC)
-#define ELECTION_NS      (2 * NS_PER_SEC) /* The cluster has a leader after this time. */
-#define ELECTION_STEP_NS 500000u
-#define ROUND_NS         10000u /* Of one round with records, and of an empty one. */
-#define EMPTY_ROUND_NS   100u
-#define WARMUP_ROUNDS    100u /* In which the writer's window grows. */
-#define ROUNDS_MAX       10000000u
-#define CLIENTS_MAX      64u
-#define OUTCOMES_MAX     256u
+constexpr uint32_t CLUSTER = 0x7401e;
+constexpr uint32_t NODE_COUNT = 3;
+constexpr uint32_t LOG_BYTES = 256u << 20;
+constexpr uint32_t LOG_MEMORY_BYTES = 4u << 20;
+constexpr uint64_t WALL_OFFSET_NS = 1800000000 * NS_PER_SEC;
+constexpr uint64_t ELECTION_NS = 2 * NS_PER_SEC; /* The cluster has a leader after this time. */
+constexpr uint32_t ELECTION_STEP_NS = 500'000;
+constexpr uint32_t ROUND_NS = 10000; /* Of one round with records, and of an empty one. */
+constexpr uint32_t EMPTY_ROUND_NS = 100;
+constexpr uint32_t WARMUP_ROUNDS = 100; /* In which the writer's window grows. */
+constexpr uint32_t ROUNDS_MAX = 10'000'000;
+constexpr uint32_t CLIENTS_MAX = 64;
+constexpr uint32_t OUTCOMES_MAX = 256;
 
 /* The compiler neither inlines nor renames such a function. meson.build forbids copies of it. */
 #define NAMED [[gnu::noinline, gnu::used]]
@@ -66,7 +66,7 @@ static const struct step commit_steps[] = {
     {PART_LEADER, 0, false}, /* Each node finds nothing once, before it would wait. */
     {PART_FOLLOWER, 1, false}, {PART_FOLLOWER, 2, false},
 };
-#define STEP_COUNT (sizeof commit_steps / sizeof commit_steps[0])
+constexpr uint64_t STEP_COUNT = sizeof commit_steps / sizeof commit_steps[0];
 
 /* The ring has few ports, so sessions share one. The rig hands each frame to its client. */
 struct session_port {

@@ -25,8 +25,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define WRITE_PAGES_MAX  256u
-#define ATTRIBUTES_VALID 86400u /* Seconds. The attributes never change. */
+constexpr uint32_t WRITE_PAGES_MAX = 256;
+constexpr uint32_t ATTRIBUTES_VALID = 86400; /* Seconds. The attributes never change. */
 
 struct server {
     int device;

@@ -20,16 +20,17 @@
 #include <string.h>
 #include <time.h>
 
-#define CLIENTS_MAX   1024u
-#define CONNECT_MS    10000
-#define WAIT_MS       100
-#define WARM_UP_SHARE 4u /* The warm-up takes this part of a load's length. */
-#define TAIL_BYTES    256u
-#define GRACE_NS      100000000u /* A reader keeps up if it has all so soon after the load. */
+constexpr uint32_t CLIENTS_MAX = 1024;
+constexpr int CONNECT_MS = 10000;
+constexpr int WAIT_MS = 100;
+constexpr uint32_t WARM_UP_SHARE = 4; /* The warm-up takes this part of a load's length. */
+constexpr uint32_t TAIL_BYTES = 256;
+/* A reader keeps up if it has all so soon after the load. */
+constexpr uint32_t GRACE_NS = 100'000'000;
 
 /* The shortest round over all tailing readers. A round looks at each of them, so one round for each
  * datagram would take the CPU time that the nodes need. */
-#define TAIL_ROUND_NS 1000000u
+constexpr uint32_t TAIL_ROUND_NS = 1'000'000;
 
 static const char usage[] =
     "usage: library-load CLUSTER.INI MILLISECONDS write WRITERS BYTES RECORDS\n"
@@ -259,8 +260,8 @@ static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, ui
 /* ---- A closed loop of one writer ---- */
 
 /* A poller that never yields can keep the kernel from completing a write for milliseconds. */
-#define POLLS_PER_YIELD 64u
-#define PIDS_MAX        8u
+constexpr uint32_t POLLS_PER_YIELD = 64;
+constexpr uint32_t PIDS_MAX = 8;
 
 struct closed_loop {
     struct member *writer;

@@ -31,17 +31,17 @@
 #include <sys/epoll.h>
 #include <sys/resource.h>
 
-#define CLIENTS_MAX   1000u
-#define RECORD_BYTES  256u
-#define MEMORY_BYTES  (2u << 20)
-#define RECORDS_MAX   64u
-#define WARM_UP_SHARE 4u /* The warm-up takes this part of a load's length. */
+constexpr uint32_t CLIENTS_MAX = 1000;
+constexpr uint32_t RECORD_BYTES = 256;
+constexpr uint32_t MEMORY_BYTES = 2u << 20;
+constexpr uint32_t RECORDS_MAX = 64;
+constexpr uint32_t WARM_UP_SHARE = 4; /* The warm-up takes this part of a load's length. */
 
 /* A poller that never yields can keep the kernel from completing a write for milliseconds. */
-#define EMPTY_POLLS_PER_YIELD   64u
-#define EMPTY_POLLS_BESIDE_NODE 8u
+constexpr uint32_t EMPTY_POLLS_PER_YIELD = 64;
+constexpr uint32_t EMPTY_POLLS_BESIDE_NODE = 8;
 
-#define EVENTS_MAX 64
+constexpr int EVENTS_MAX = 64;
 
 static const char usage[] = "usage: many-clients [--group G] [--probe COMMAND] [--kill PIDS] "
                             "CLUSTER.INI MILLISECONDS poll|yield|wait CLIENTS...";

@@ -6,9 +6,10 @@
 #include <errno.h>
 #include <string.h>
 
-#define FOUND        (THOLE_NO_OFFSET - 1) /* It replaces the offset of a record that was read. */
-#define NUMBER_BYTES READ_BACK_BYTES_MIN
-#define ATTEMPTS_MAX 100
+/* It replaces the offset of a record that was read. */
+constexpr uint64_t FOUND = THOLE_NO_OFFSET - 1;
+constexpr uint64_t NUMBER_BYTES = READ_BACK_BYTES_MIN;
+constexpr int ATTEMPTS_MAX = 100;
 
 void read_back_begin(struct read_back *load, size_t bytes)
 {

@@ -12,8 +12,8 @@
 
 #include "engine/client/thole.h"
 
-#define READ_BACK_RECORDS   (1u << 19)
-#define READ_BACK_BYTES_MIN sizeof(uint64_t) /* The size of a record's number. */
+constexpr uint32_t READ_BACK_RECORDS = 1u << 19;
+constexpr uint64_t READ_BACK_BYTES_MIN = sizeof(uint64_t); /* The size of a record's number. */
 
 struct read_back {
     uint64_t first; /* The number of the load's first record. */

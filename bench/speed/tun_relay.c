@@ -18,11 +18,11 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define PACKETS_MAX  4096u
-#define PACKET_BYTES 2048u
-#define READS_MAX    64u /* In a row; then due packets leave. */
-#define IPV4_BYTES   20
-#define IPV4_SOURCE  12u /* The destination follows it. */
+constexpr uint32_t PACKETS_MAX = 4096;
+constexpr uint32_t PACKET_BYTES = 2048;
+constexpr uint32_t READS_MAX = 64; /* In a row; then due packets leave. */
+constexpr int IPV4_BYTES = 20;
+constexpr uint32_t IPV4_SOURCE = 12; /* The destination follows it. */
 
 struct packet {
     uint64_t due_ns;

@@ -14,12 +14,12 @@
 #include <sys/socket.h>
 #include <xdp/xsk.h>
 
-#define BUFFERS       XSK_RING_CONS__DEFAULT_NUM_DESCS /* Each ring has room for all. */
-#define BUFFER_BYTES  ((uint64_t)XSK_UMEM__DEFAULT_FRAME_SIZE)
-#define BURST         32u /* The kernel sends this many in one call. */
-#define PAYLOAD_BYTES (PORT_MTU_DEFAULT - IPV4_BYTES - UDP_BYTES)
-#define IPV4          0xc6120001u
-#define PATIENCE_NS   (60ull * NS_PER_SEC)
+constexpr int BUFFERS = XSK_RING_CONS__DEFAULT_NUM_DESCS; /* Each ring has room for all. */
+constexpr uint64_t BUFFER_BYTES = (uint64_t)XSK_UMEM__DEFAULT_FRAME_SIZE;
+constexpr uint32_t BURST = 32; /* The kernel sends this many in one call. */
+constexpr uint32_t PAYLOAD_BYTES = PORT_MTU_DEFAULT - IPV4_BYTES - UDP_BYTES;
+constexpr uint32_t IPV4 = 0xc6120001;
+constexpr uint64_t PATIENCE_NS = 60ull * NS_PER_SEC;
 
 struct end {
     uint8_t *buffers;

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RATE_RUNS_MAX (MEASUREMENT_RUNS_MAX + SEARCH_MISSES)
+constexpr uint32_t RATE_RUNS_MAX = MEASUREMENT_RUNS_MAX + SEARCH_MISSES;
 
 static const struct {
     const char *key;

@@ -6,9 +6,10 @@
 #include <math.h>
 #include <string.h>
 
-#define QUEUED_RATIO     1.1 /* Of two service times, from which the longer one includes a queue. */
-#define OVERLOADED_SHARE 0.9 /* Of the offered rate. */
-#define FULL_SHARE       0.7 /* Of the window. A median is often below the mean. */
+/* Of two service times, from which the longer one includes a queue. */
+constexpr double QUEUED_RATIO = 1.1;
+constexpr double OVERLOADED_SHARE = 0.9; /* Of the offered rate. */
+constexpr double FULL_SHARE = 0.7;       /* Of the window. A median is often below the mean. */
 
 static double number(const json_t *object, const char *keys)
 {

@@ -13,7 +13,7 @@
 #include <jansson.h>
 #include <stdint.h>
 
-#define MEASUREMENT_RUNS_MAX 100u /* Of one median. */
+constexpr uint32_t MEASUREMENT_RUNS_MAX = 100; /* Of one median. */
 
 /* The latencies of the response come first. */
 enum figure {
@@ -30,7 +30,7 @@ enum figure {
     FIGURE_DURABLE_P99,
     FIGURE_COUNT,
 };
-#define FIGURE_LATENCIES (FIGURE_MAX + 1)
+constexpr int FIGURE_LATENCIES = FIGURE_MAX + 1;
 
 static const struct metric *const figure_latencies = &metrics[METRIC_FIRST_LATENCY];
 

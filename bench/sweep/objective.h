@@ -5,7 +5,7 @@
 #include "bench/sweep/measurement.h"
 #include "engine/base/fault.h"
 
-#define OBJECTIVE_TEXT_BYTES 320u
+constexpr uint32_t OBJECTIVE_TEXT_BYTES = 320;
 
 struct objective_limit {
     uint64_t ns;      /* 0: this latency has no limit. */

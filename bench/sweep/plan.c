@@ -8,11 +8,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ITEM_BYTES         64u
-#define SEARCH_FIRST_PER_S 10000u
-#define PRECISION_PPM      50000u
-#define SEARCH_SAMPLES_MIN 100u
-#define SAMPLES_MARGIN     1.2 /* Arrivals are random, so a run may have fewer than the mean. */
+constexpr uint32_t ITEM_BYTES = 64;
+constexpr uint32_t SEARCH_FIRST_PER_S = 10000;
+constexpr uint32_t PRECISION_PPM = 50000;
+constexpr uint32_t SEARCH_SAMPLES_MIN = 100;
+/* Arrivals are random, so a run may have fewer than the mean. */
+constexpr double SAMPLES_MARGIN = 1.2;
 
 static_assert(MEASUREMENT_RUNS_MAX == 100, "the help of --repeat names it");
 

@@ -11,9 +11,9 @@
 #include "bench/sweep/search.h"
 #include "engine/base/text/units.h"
 
-#define PLAN_VALUES_MAX   64u   /* Of one list. */
-#define PLAN_RUNS_MAX     1000u /* Points times --repeat. */
-#define PLAN_SEARCHES_MAX 32u
+constexpr uint32_t PLAN_VALUES_MAX = 64; /* Of one list. */
+constexpr uint32_t PLAN_RUNS_MAX = 1000; /* Points times --repeat. */
+constexpr uint32_t PLAN_SEARCHES_MAX = 32;
 
 /* The last list changes fastest. */
 enum axis {
@@ -79,7 +79,7 @@ void plan_run(const struct plan *plan, const struct point *point, struct plan_ru
 const char *plan_value_text(enum axis axis, uint64_t value, char text[UNITS_TEXT_BYTES]);
 
 /* Write the axes below `end` that vary: "size 64, rate 50k", or "size-64_rate-50k" for a folder. */
-#define PLAN_POINT_BYTES 192u
+constexpr uint32_t PLAN_POINT_BYTES = 192;
 struct plan_label {
     char text[PLAN_POINT_BYTES];
 };

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LINE_BYTES 320u
+constexpr uint32_t LINE_BYTES = 320;
 #define ERASE_LINE "\r\033[K"
 
 static bool is_wanted(void)

@@ -19,9 +19,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DRAW_MS       1000
-#define STOP_NS       (30 * NS_PER_SEC) /* An interrupted run verifies and stops its servers. */
-#define MESSAGE_BYTES 4096u
+constexpr int DRAW_MS = 1000;
+/* An interrupted run verifies and stops its servers. */
+constexpr uint64_t STOP_NS = 30 * NS_PER_SEC;
+constexpr uint32_t MESSAGE_BYTES = 4096;
 
 /* The folders of one run; a path is "" if the run needs none. */
 struct folders {

@@ -8,9 +8,10 @@
 #include <math.h>
 #include <stdio.h>
 
-#define FAILED_ABOVE_MAX  2u /* Failed rates above a passed one that end the doubling. */
-#define HALVED_RATIO_MAX  8u /* To the first rate, or to a lower one that overloads. */
-#define DOUBLINGS_GUESSED 3u
+/* Failed rates above a passed one that end the doubling. */
+constexpr uint32_t FAILED_ABOVE_MAX = 2;
+constexpr uint32_t HALVED_RATIO_MAX = 8; /* To the first rate, or to a lower one that overloads. */
+constexpr uint32_t DOUBLINGS_GUESSED = 3;
 
 static bool exceeds_capacity(const struct search *search, const struct search_rate *rate)
 {

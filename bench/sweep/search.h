@@ -17,9 +17,10 @@
 
 #include <stdint.h>
 
-#define SEARCH_RATES_MAX     48u  /* From 1 to LOAD_RATE_MAX are 28 rates; two bisections follow. */
-#define SEARCH_PRECISION_MIN 0.01 /* The rates of a bisection have three digits. */
-#define SEARCH_MISSES        2u   /* Of one rate, after which it has failed. */
+/* From 1 to LOAD_RATE_MAX are 28 rates; two bisections follow. */
+constexpr uint32_t SEARCH_RATES_MAX = 48;
+constexpr double SEARCH_PRECISION_MIN = 0.01; /* The rates of a bisection have three digits. */
+constexpr uint32_t SEARCH_MISSES = 2;         /* Of one rate, after which it has failed. */
 
 enum search_outcome {
     SEARCH_MET,

@@ -8,7 +8,7 @@
 
 #include "bench/sweep/plan.h"
 
-#define SWEEP_FOLDER_BYTES (PLAN_POINT_BYTES + 16u)
+constexpr uint32_t SWEEP_FOLDER_BYTES = PLAN_POINT_BYTES + 16u;
 
 struct sweep_run {
     struct point point;

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CELL_BYTES 32u
+constexpr uint32_t CELL_BYTES = 32;
 
 static const char *const axis_titles[AXIS_COUNT] = {"groups",  "replicas", "size, B",
                                                     "writers", "clients",  "rate/s"};

@@ -8,10 +8,12 @@
 
 #include <errno.h>
 
-#define BURST_BYTES   16384u /* The library copies a burst while it is in the CPU's first cache. */
-#define CHECK_NS      250000000u
-#define LIBRARY_BYTES (2u * 1024u * 1024u) /* Above what the library needs without records. */
-#define STATE_BYTES   256u                 /* Above what the library keeps for each record. */
+/* The library copies a burst while it is in the CPU's first cache. */
+constexpr uint32_t BURST_BYTES = 16384;
+constexpr uint32_t CHECK_NS = 250'000'000;
+/* Above what the library needs without records. */
+constexpr uint32_t LIBRARY_BYTES = 2u * 1024u * 1024u;
+constexpr uint32_t STATE_BYTES = 256; /* Above what the library keeps for each record. */
 
 static_assert(LOAD_OUTSTANDING_MAX <= WRITER_RECORDS_MAX, "one writer accepts every load");
 
@@ -186,7 +188,7 @@ static int report(struct client_sender *sender,
             fault, FAULT_UNAVAILABLE,
             "no node takes appends: no leader has committed a record within %llu s; `thole "
             "status` shows why",
-            SENDER_PATIENCE_NS / NS_PER_SEC);
+            (unsigned long long)(SENDER_PATIENCE_NS / NS_PER_SEC));
     }
     load_unanswered(&sender->run->load, first->tag, count, now_ns);
     return 0;

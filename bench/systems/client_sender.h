@@ -17,7 +17,7 @@
 #include "engine/client/thole_embed.h"
 
 /* Records that are appended, or outcomes that are received, at once. */
-#define CLIENT_SENDER_BURST 256u
+constexpr uint32_t CLIENT_SENDER_BURST = 256;
 
 struct client_writer {
     struct thole *client;

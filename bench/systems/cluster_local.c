@@ -21,12 +21,12 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#define PUBLISH_NS       100000u    /* Between two reports of a replica's progress. */
-#define SLOW_TURN_NS     250000000u /* Then the next disk is the slow one. */
-#define CLOSE_NAP_NS     1000000
-#define CLOSE_NAPS_MAX   2000u
-#define LOG_MEMORY_BYTES (4u * 1024u * 1024u)
-#define FLOOR_FILE_BYTES (16u * 1024u * 1024u)
+constexpr uint32_t PUBLISH_NS = 100'000;       /* Between two reports of a replica's progress. */
+constexpr uint32_t SLOW_TURN_NS = 250'000'000; /* Then the next disk is the slow one. */
+constexpr int CLOSE_NAP_NS = 1'000'000;
+constexpr uint32_t CLOSE_NAPS_MAX = 2000;
+constexpr uint32_t LOG_MEMORY_BYTES = 4u * 1024u * 1024u;
+constexpr uint32_t FLOOR_FILE_BYTES = 16u * 1024u * 1024u;
 
 /* ---- The tasks of the poll loop. ---- */
 

@@ -21,7 +21,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define CLUSTER_REPLICAS_SET 0u /* Of the poll loop. */
+constexpr uint32_t CLUSTER_REPLICAS_SET = 0; /* Of the poll loop. */
 
 /* What other threads may read while a replica runs. */
 struct cluster_progress {

@@ -10,9 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CLOCKS_AGREE_NS 10000000u
-#define ABSENT_NS       2000000000u /* Of silence. It invalidates the run, so it is generous. */
-#define BUCKET_PARTS    16u
+constexpr uint32_t CLOCKS_AGREE_NS = 10'000'000;
+/* Of silence. It invalidates the run, so it is generous. */
+constexpr uint32_t ABSENT_NS = 2'000'000'000;
+constexpr uint32_t BUCKET_PARTS = 16;
 
 static const struct cost_count zero = {.known = true};
 

@@ -13,7 +13,8 @@
 #include "engine/tools/cluster/cluster.h"
 #include "engine/wire/stats_latency.h"
 
-#define COST_HISTOGRAMS (STAGE_COUNT + 1u) /* The stages, and then the writes to the disk. */
+/* The stages, and then the writes to the disk. */
+constexpr uint32_t COST_HISTOGRAMS = STAGE_COUNT + 1u;
 
 /* What the nodes have reported at one time, in the order of the configuration. */
 struct cost_sample_of_nodes {

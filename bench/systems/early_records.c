@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define STATE_BYTES 256ull /* Above what the library keeps for each record. */
+constexpr uint64_t STATE_BYTES = 256; /* Above what the library keeps for each record. */
 
 /* The writer also keeps the requests that await their commits. */
 int early_records_open(struct early_records *records,

@@ -22,9 +22,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ELECTION_WAIT_NS 10000000000u /* Longest wait for a first leader. */
-#define NAP_NS           1000000u
-#define FOLDER_NAME      "thole-demo-XXXXXX"
+constexpr uint64_t ELECTION_WAIT_NS = 10'000'000'000; /* Longest wait for a first leader. */
+constexpr uint32_t NAP_NS = 1'000'000;
+#define FOLDER_NAME "thole-demo-XXXXXX"
 
 /* What has grown since the start of the process. */
 struct totals {

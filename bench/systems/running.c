@@ -24,9 +24,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define GENERATOR_UDP_PORT 7000u       /* Of group 0 on a DPDK port. */
-#define STUCK_NS           2000000000u /* Of a node that lags and gains nothing. */
-#define NAP_NS             5000000u
+constexpr uint32_t GENERATOR_UDP_PORT = 7000; /* Of group 0 on a DPDK port. */
+constexpr uint32_t STUCK_NS = 2'000'000'000;  /* Of a node that lags and gains nothing. */
+constexpr uint32_t NAP_NS = 5'000'000;
 
 struct running {
     struct config cluster; /* Of one group. */

@@ -14,9 +14,9 @@
 #include <sys/syscall.h>
 #include <sys/uio.h>
 
-#define PROC_PATH_BYTES 64u
-#define REQUESTS_MAX    256u /* That are examined of one io_submit(). */
-#define DURABLE_FLAGS   ((uint64_t)(RWF_DSYNC | RWF_SYNC))
+constexpr uint32_t PROC_PATH_BYTES = 64;
+constexpr uint32_t REQUESTS_MAX = 256; /* That are examined of one io_submit(). */
+constexpr uint64_t DURABLE_FLAGS = (uint64_t)(RWF_DSYNC | RWF_SYNC);
 
 uint64_t flush_call_mount(const char *path)
 {

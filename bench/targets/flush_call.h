@@ -14,7 +14,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define FLUSH_CALL_ARGUMENTS 6u
+constexpr uint32_t FLUSH_CALL_ARGUMENTS = 6;
 
 /* A system call that a thread is about to make. */
 struct flush_call {

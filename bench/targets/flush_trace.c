@@ -18,12 +18,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROC_PATH_BYTES 64u
-#define NAP_NS          20000u
-#define START_NAP_NS    1000000u
-#define LISTINGS_MAX    64u              /* Of a server's threads, until one shows no new thread. */
-#define SYSCALL_STOP    (SIGTRAP | 0x80) /* With PTRACE_O_TRACESYSGOOD. */
-#define TRACED_THREADS  (__WALL | __WNOTHREAD) /* And no child of another thread. */
+constexpr uint32_t PROC_PATH_BYTES = 64;
+constexpr uint32_t NAP_NS = 20000;
+constexpr uint32_t START_NAP_NS = 1'000'000;
+constexpr uint32_t LISTINGS_MAX = 64; /* Of a server's threads, until one shows no new thread. */
+constexpr int SYSCALL_STOP = SIGTRAP | 0x80;         /* With PTRACE_O_TRACESYSGOOD. */
+constexpr int TRACED_THREADS = __WALL | __WNOTHREAD; /* And no child of another thread. */
 
 static struct flush_thread *find_thread(struct flush_trace *trace, pid_t id)
 {

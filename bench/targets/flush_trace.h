@@ -16,7 +16,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#define FLUSH_TRACE_THREADS_MAX 4096u /* Of all servers. */
+constexpr uint32_t FLUSH_TRACE_THREADS_MAX = 4096; /* Of all servers. */
 
 struct flush_thread {
     pid_t id;

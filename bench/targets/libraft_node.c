@@ -5,16 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ADDRESS_BYTES 24u
+constexpr uint32_t ADDRESS_BYTES = 24;
 
 /* Node 1 campaigns soon. After that no pause of the machine should cause an election. */
-#define FIRST_ELECTION_MS 200u
-#define ELECTION_MS       60000u
-#define CONNECT_RETRY_MS  10u
+constexpr uint32_t FIRST_ELECTION_MS = 200;
+constexpr uint32_t ELECTION_MS = 60000;
+constexpr uint32_t CONNECT_RETRY_MS = 10;
 
 /* libraft keeps its log in memory until a snapshot. Its default of one snapshot in 1024 entries
  * would measure snapshots, so a node takes one only after this many bytes. */
-#define SNAPSHOT_AFTER_BYTES (128u << 20)
+constexpr uint32_t SNAPSHOT_AFTER_BYTES = 128u << 20;
 
 void libraft_fail(const char *what, const char *why)
 {

@@ -14,13 +14,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FIRST_PORT_ARGUMENT 5
-#define READY_CHECK_MS      5u
-#define INPUT_BYTES         (4u * TARGET_BATCH_BYTES_MAX)
-#define ENTRY_ALIGN         8u /* libraft requires it of an entry's length. */
+constexpr int FIRST_PORT_ARGUMENT = 5;
+constexpr uint32_t READY_CHECK_MS = 5;
+constexpr uint32_t INPUT_BYTES = 4u * TARGET_BATCH_BYTES_MAX;
+constexpr uint32_t ENTRY_ALIGN = 8; /* libraft requires it of an entry's length. */
 
 /* Further requests wait, and so share an entry. Without a limit, many clients get a lower rate. */
-#define ENTRIES_IN_FLIGHT_MAX 2u
+constexpr uint32_t ENTRIES_IN_FLIGHT_MAX = 2;
 
 struct client {
     uv_tcp_t socket; /* First, so that a stream is its client. */

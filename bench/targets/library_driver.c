@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define CONNECT_MS 10000
+constexpr int CONNECT_MS = 10000;
 
 static struct {
     struct line_start start;

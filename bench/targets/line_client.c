@@ -13,14 +13,16 @@
 #include <string.h>
 #include <strings.h>
 
-#define REPLY_WAIT_S       30u /* For the greeting, and for the count. */
-#define WAIT_STEP_MS       100
-#define EXIT_WAIT_NS       1000000000u /* From the end of its output to the program's exit. */
-#define APPEND_HEAD_BYTES  40u         /* A line `append` or `batch` without payloads, and a NUL. */
-#define CONTROL_LINE_BYTES (PATH_MAX + 64u)
-#define MESSAGES_FILE      "messages.log"
-#define BLANKS             " \t"
-#define BYTE_ORDER_MARK    "\xef\xbb\xbf"
+constexpr uint32_t REPLY_WAIT_S = 30; /* For the greeting, and for the count. */
+constexpr int WAIT_STEP_MS = 100;
+/* From the end of its output to the program's exit. */
+constexpr uint32_t EXIT_WAIT_NS = 1'000'000'000;
+/* A line `append` or `batch` without payloads, and a NUL. */
+constexpr uint32_t APPEND_HEAD_BYTES = 40;
+constexpr uint32_t CONTROL_LINE_BYTES = PATH_MAX + 64u;
+#define MESSAGES_FILE   "messages.log"
+#define BLANKS          " \t"
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 enum phase { PHASE_GREETING, PHASE_RECORDS, PHASE_COUNT };
 

@@ -10,7 +10,7 @@
 #include "bench/targets/line_stream.h"
 #include "bench/targets/target.h"
 
-#define LINE_CLIENT_VERSION 1
+constexpr int LINE_CLIENT_VERSION = 1;
 
 /* Start the program `argv` and wait for its greeting. Otherwise like any target_open. */
 MUST_USE int line_client_open(struct target **target,

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LINE_INPUT_BYTES (1024u * 1024u)
+constexpr uint32_t LINE_INPUT_BYTES = 1024u * 1024u;
 
 struct line_start {
     uint32_t node_count;

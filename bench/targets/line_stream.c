@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 /* The queue is this many times as large as what may wait, so waiting output is rarely moved. */
-#define QUEUE_FACTOR 2u
+constexpr uint32_t QUEUE_FACTOR = 2;
 
-#define PIPE_BYTES (1 << 20) /* By default the most for an ordinary user. */
+constexpr int PIPE_BYTES = 1 << 20; /* By default the most for an ordinary user. */
 
 static void close_descriptor(int *descriptor)
 {

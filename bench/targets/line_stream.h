@@ -8,9 +8,11 @@
 #include "engine/base/assert.h"
 
 #include <stddef.h>
+#include <stdint.h>
 
-#define LINE_STREAM_LINE_BYTES_MAX 1024u /* Of a line from the program, without its end. */
-#define LINE_STREAM_INPUT_BYTES    65536u
+/* Of a line from the program, without its end. */
+constexpr uint32_t LINE_STREAM_LINE_BYTES_MAX = 1024;
+constexpr uint32_t LINE_STREAM_INPUT_BYTES = 65536;
 
 struct line_stream {
     int events; /* An epoll descriptor: readable when there is input, or room for waiting output. */

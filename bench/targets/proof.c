@@ -9,11 +9,12 @@
 
 /* Before each record, so that a late flush of the last one does not count for it. One record
  * without a flush is enough to fail, so only the first wait is long. */
-#define QUIET_NS       1000000u
-#define FIRST_QUIET_NS 50000000u
+constexpr uint32_t QUIET_NS = 1'000'000;
+constexpr uint32_t FIRST_QUIET_NS = 50'000'000;
 
-#define PROOF_RECORDS 48u
-#define SENDS_MAX     (4u * PROOF_RECORDS) /* Refused records prove nothing, so others follow. */
+constexpr uint32_t PROOF_RECORDS = 48;
+/* Refused records prove nothing, so others follow. */
+constexpr uint32_t SENDS_MAX = 4u * PROOF_RECORDS;
 
 struct proof {
     uint32_t server_count;

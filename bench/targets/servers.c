@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PROC_PATH_BYTES 64u
-#define AGAIN_NS        100000000u
+constexpr uint32_t PROC_PATH_BYTES = 64;
+constexpr uint32_t AGAIN_NS = 100'000'000;
 
 /* Note the file that the process has as stderr. Reading anything else could block. */
 static void find_messages(struct child *process)

@@ -14,10 +14,11 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define TARGET_TEXT_BYTES    160u
-#define TARGET_COUNT_UNKNOWN UINT64_MAX /* From count(): this time the system cannot tell. */
+constexpr uint32_t TARGET_TEXT_BYTES = 160;
+/* From count(): this time the system cannot tell. */
+constexpr uint64_t TARGET_COUNT_UNKNOWN = UINT64_MAX;
 
-#define TARGET_BATCH_BYTES_MAX 65536u /* Of the payloads of one batch. */
+constexpr uint32_t TARGET_BATCH_BYTES_MAX = 65536; /* Of the payloads of one batch. */
 static_assert(TARGET_BATCH_BYTES_MAX >= RECORD_BYTES_MAX, "a batch holds any record");
 
 /* Consecutive records. Sequences count up from 0. */

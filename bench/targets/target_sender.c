@@ -9,8 +9,10 @@
 #include <inttypes.h>
 #include <poll.h>
 
-#define CHECK_NS           100000000u /* Of silence; then the sender checks that the servers run. */
-#define FOLLOWERS_CHECK_NS 2000000000u /* A system also answers without one of its followers. */
+/* Of silence; then the sender checks that the servers run. */
+constexpr uint32_t CHECK_NS = 100'000'000;
+/* A system also answers without one of its followers. */
+constexpr uint32_t FOLLOWERS_CHECK_NS = 2'000'000'000;
 
 static void send_records(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
 {
@@ -113,7 +115,8 @@ static int check_silence(struct target_sender *sender, uint64_t now_ns, struct f
     char messages[CHILD_TEXT_BYTES];
     return fault_set(fault, FAULT_UNAVAILABLE,
                      "%.64s has not answered for %llu s; records in flight: %u; its leader: %s",
-                     sender->servers.system, SENDER_PATIENCE_NS / NS_PER_SEC, sender->outstanding,
+                     sender->servers.system, (unsigned long long)(SENDER_PATIENCE_NS / NS_PER_SEC),
+                     sender->outstanding,
                      child_last_messages(&sender->servers.processes[0], messages));
 }
 

@@ -10,7 +10,7 @@
 #include "bench/result/cost.h"
 #include "bench/targets/target.h"
 
-#define TCP_METER_SOCKETS_MAX 4096u
+constexpr uint32_t TCP_METER_SOCKETS_MAX = 4096;
 
 struct tcp_sample {
     bool complete;

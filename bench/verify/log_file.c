@@ -11,8 +11,9 @@
 
 #include <string.h>
 
-#define LOAD_TRIES  50u /* A superblock that the node writes meanwhile has a wrong CRC. */
-#define LOAD_NAP_NS 1000000
+/* A superblock that the node writes meanwhile has a wrong CRC. */
+constexpr uint32_t LOAD_TRIES = 50;
+constexpr int LOAD_NAP_NS = 1'000'000;
 
 uint64_t log_file_memory_bytes(void)
 {

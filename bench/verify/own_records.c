@@ -12,10 +12,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PREFIX    "bench:"
-#define ANSWER_NS (5 * NS_PER_SEC) /* It allows for an election. */
+#define PREFIX "bench:"
+constexpr uint64_t ANSWER_NS = 5 * NS_PER_SEC; /* It allows for an election. */
 /* So many sessions of earlier runs may stay, because only an admin's key can end them. */
-#define OUTDATED_MAX 64u
+constexpr uint32_t OUTDATED_MAX = 64;
 
 /* The sessions of the benchmark in one group. */
 struct census {

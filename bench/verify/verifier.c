@@ -16,14 +16,17 @@
 #include <stdckdint.h>
 #include <stdlib.h>
 
-#define ASK_PART          32u /* Of the log: when this much may be written, ask for the status. */
-#define READ_PART         16u /* With less unread, a forecast of the run's bytes is too noisy. */
-#define ASK_NS            1000000000u /* At the latest, because other clients may write too. */
-#define STATUS_TIMEOUT_NS 20000000u   /* A node that is down must not delay the reading. */
-#define NAP_MIN_NS        500000u
-#define NAP_MAX_NS        20000000u
-#define NAP_BYTES_PER_NS  16u /* A nap lasts for 1/32 of the log at 500 MB/s. */
-#define TICKET_NAP_NS     200000u
+/* Of the log: when this much may be written, ask for the status. */
+constexpr uint32_t ASK_PART = 32;
+/* With less unread, a forecast of the run's bytes is too noisy. */
+constexpr uint32_t READ_PART = 16;
+constexpr uint32_t ASK_NS = 1'000'000'000; /* At the latest, because other clients may write too. */
+/* A node that is down must not delay the reading. */
+constexpr uint32_t STATUS_TIMEOUT_NS = 20'000'000;
+constexpr uint32_t NAP_MIN_NS = 500'000;
+constexpr uint32_t NAP_MAX_NS = 20'000'000;
+constexpr uint32_t NAP_BYTES_PER_NS = 16; /* A nap lasts for 1/32 of the log at 500 MB/s. */
+constexpr uint32_t TICKET_NAP_NS = 200'000;
 
 enum order { ORDER_OPEN, ORDER_WATCH, ORDER_READ_ALL, ORDER_STOP };
 

@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define WRITERS_RUNS_FACTOR 8u
+constexpr uint32_t WRITERS_RUNS_FACTOR = 8;
 
 uint32_t verify_runs_max(const struct verify_config *config)
 {

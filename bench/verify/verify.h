@@ -31,8 +31,8 @@
 
 #include <stdint.h>
 
-#define VERIFY_CHUNK_BYTES (1024u * 1024u)
-#define VERIFY_WHY_BYTES   256u
+constexpr uint32_t VERIFY_CHUNK_BYTES = 1024u * 1024u;
+constexpr uint32_t VERIFY_WHY_BYTES = 256;
 
 struct verify_config {
     uint32_t node_count;

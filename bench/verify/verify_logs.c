@@ -9,11 +9,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define EVEN_WAIT_NS   1000000000u    /* Longest wait for a node beyond the quorum. */
-#define QUORUM_WAIT_NS 10000000000ull /* Longest wait for a quorum that answers, but is behind. */
-#define FETCH_WAIT_NS  10000000000ull /* Longest time without a record from the leader. */
-#define NAP_NS         2000000u
-#define READ_TRIES     100u
+constexpr uint32_t EVEN_WAIT_NS = 1'000'000'000; /* Longest wait for a node beyond the quorum. */
+/* Longest wait for a quorum that answers, but is behind. */
+constexpr uint64_t QUORUM_WAIT_NS = 10'000'000'000;
+/* Longest time without a record from the leader. */
+constexpr uint64_t FETCH_WAIT_NS = 10'000'000'000;
+constexpr uint32_t NAP_NS = 2'000'000;
+constexpr uint32_t READ_TRIES = 100;
 
 static uint32_t quorum_of(const struct verify_logs *logs)
 {

@@ -8,7 +8,7 @@
 
 #include "engine/tools/common/option.h"
 
-#define FLAGS_MAX 256u
+constexpr uint32_t FLAGS_MAX = 256;
 
 /* The texts live until the process ends. */
 struct flag {

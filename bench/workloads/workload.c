@@ -9,9 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define KEY_BYTES      32u
-#define QUOTED_BYTES   64u /* Of the file's text in a message. */
-#define OVERRIDDEN_MAX 12u
+constexpr uint32_t KEY_BYTES = 32;
+constexpr uint32_t QUOTED_BYTES = 64; /* Of the file's text in a message. */
+constexpr uint32_t OVERRIDDEN_MAX = 12;
 
 static const unsigned char workload_latency[] = {
 #embed "latency.ini" suffix(, '\0')

@@ -8,8 +8,8 @@
 
 #include "bench/workloads/flags.h"
 
-#define WORKLOAD_BYTES_MAX (64u * 1024u)
-#define WORKLOAD_NAMES     "latency, steady or throughput"
+constexpr uint32_t WORKLOAD_BYTES_MAX = 64u * 1024u;
+#define WORKLOAD_NAMES "latency, steady or throughput"
 
 /* If `flags` has --workload, replace it by the workload's flags, without those that the command
  * line overrides. `table` is the command's. One call a process: the values are static.

@@ -13,7 +13,7 @@
 
 #if defined(__SSE4_2__) && defined(__x86_64__)
 #define CRC_INSTRUCTIONS
-#define CRC_SHORT_BYTES 256u
+constexpr uint32_t CRC_SHORT_BYTES = 256;
 
 /* crc32c() of fewer than CRC_SHORT_BYTES. Each bit of `count` selects a straight run of code, so
  * a constant count needs no branch. */
@@ -64,7 +64,7 @@ crc32c(uint32_t seed, const void *bytes, uint64_t count)
     return crc32c_any(seed, bytes, count);
 }
 
-#define CRC_ZEROS_LIMIT 4096u
+constexpr uint32_t CRC_ZEROS_LIMIT = 4096;
 
 /* The same as crc32c() of `count` zero bytes, without reading any. `count` is below the limit. */
 uint32_t crc32c_zeros(uint32_t seed, uint32_t count);

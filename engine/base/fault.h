@@ -7,8 +7,10 @@
 #ifndef ENGINE_BASE_FAULT_H
 #define ENGINE_BASE_FAULT_H
 
-#define FAULT_TEXT_BYTES   512u
-#define FAULT_REMEDY_BYTES 320u
+#include <stdint.h>
+
+constexpr uint32_t FAULT_TEXT_BYTES = 512;
+constexpr uint32_t FAULT_REMEDY_BYTES = 320;
 
 #define FULL_LOG_ADVICE                                                                            \
     "Enlarge it with `thole log resize`, or delete old records with `thole trim`"

@@ -14,11 +14,11 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define HALF_COUNT          (HISTOGRAM_SUB_BUCKETS / 2u)
-#define HALF_BITS           10u /* 2^10 is HALF_COUNT. */
-#define SUPPORT_SAMPLES     10u
-#define HGRM_TICKS_PER_HALF 5.0
-#define HGRM_LEVEL_MAX      (100.0 - 1e-10) /* Finer steps are lost to rounding. */
+constexpr uint32_t HALF_COUNT = HISTOGRAM_SUB_BUCKETS / 2u;
+constexpr uint32_t HALF_BITS = 10; /* 2^10 is HALF_COUNT. */
+constexpr uint32_t SUPPORT_SAMPLES = 10;
+constexpr double HGRM_TICKS_PER_HALF = 5.0;
+constexpr double HGRM_LEVEL_MAX = 100.0 - 1e-10; /* Finer steps are lost to rounding. */
 
 static_assert(1u << HALF_BITS == HALF_COUNT, "the half count is a power of two");
 static_assert(HISTOGRAM_VALUE_MAX >> (HISTOGRAM_BUCKETS + HALF_BITS) == 0, "the highest fits");

@@ -10,10 +10,10 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define HISTOGRAM_SUB_BUCKETS 2048u
-#define HISTOGRAM_BUCKETS     26u
-#define HISTOGRAM_COUNTERS    ((HISTOGRAM_BUCKETS + 1u) * (HISTOGRAM_SUB_BUCKETS / 2u))
-#define HISTOGRAM_VALUE_MAX   ((1ull << 36) - 1)
+constexpr uint32_t HISTOGRAM_SUB_BUCKETS = 2048;
+constexpr uint32_t HISTOGRAM_BUCKETS = 26;
+constexpr uint32_t HISTOGRAM_COUNTERS = (HISTOGRAM_BUCKETS + 1u) * (HISTOGRAM_SUB_BUCKETS / 2u);
+constexpr uint64_t HISTOGRAM_VALUE_MAX = (1ull << 36) - 1;
 
 struct histogram {
     uint64_t count;

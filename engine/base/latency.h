@@ -9,10 +9,10 @@
 
 #include <stdint.h>
 
-#define LATENCY_BUCKETS   224u
-#define LATENCY_UNIT_BITS 4u
-#define LATENCY_STEP_BITS 3u
-#define LATENCY_STEPS     (1u << LATENCY_STEP_BITS)
+constexpr uint32_t LATENCY_BUCKETS = 224;
+constexpr uint32_t LATENCY_UNIT_BITS = 4;
+constexpr uint32_t LATENCY_STEP_BITS = 3;
+constexpr uint32_t LATENCY_STEPS = 1u << LATENCY_STEP_BITS;
 
 struct latency {
     uint64_t sum_ns;

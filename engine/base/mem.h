@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define MEM_ALLOCATIONS_MAX 64u
+constexpr uint32_t MEM_ALLOCATIONS_MAX = 64;
 
 struct mem_allocation {
     const char *what; /* A string literal. */

@@ -32,8 +32,8 @@ struct portion {
 static_assert(sizeof(struct portion) == 40, "40 bytes in a body");
 
 /* Where the slices begin in the body, and where they end at the latest. */
-#define PORTION_SLICES_OFFSET  (RECORD_HEADER_BYTES + (uint32_t)sizeof(struct portion))
-#define PORTION_BODY_BYTES_MAX (RECORD_HEADER_BYTES + RECORD_BYTES_MAX)
+constexpr uint32_t PORTION_SLICES_OFFSET = RECORD_HEADER_BYTES + (uint32_t)sizeof(struct portion);
+constexpr uint32_t PORTION_BODY_BYTES_MAX = RECORD_HEADER_BYTES + RECORD_BYTES_MAX;
 
 /* Whether a batch of this many records, and bytes with headers, is large. */
 static inline bool batch_is_large(uint32_t count, uint32_t bytes, uint32_t longest_payload_bytes)

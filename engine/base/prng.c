@@ -7,10 +7,10 @@
 
 #include "engine/base/assert.h"
 
-#define CHANCE_PARTS    1000000u
-#define SPLITMIX_STEP   0x9e3779b97f4a7c15u
-#define SPLITMIX_FIRST  0xbf58476d1ce4e5b9u
-#define SPLITMIX_SECOND 0x94d049bb133111ebu
+constexpr uint32_t CHANCE_PARTS = 1'000'000;
+constexpr uint64_t SPLITMIX_STEP = 0x9e3779b97f4a7c15;
+constexpr uint64_t SPLITMIX_FIRST = 0xbf58476d1ce4e5b9;
+constexpr uint64_t SPLITMIX_SECOND = 0x94d049bb133111eb;
 
 __extension__ typedef unsigned __int128 uint128;
 

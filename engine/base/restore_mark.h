@@ -7,7 +7,9 @@
 #ifndef ENGINE_BASE_RESTORE_MARK_H
 #define ENGINE_BASE_RESTORE_MARK_H
 
+#include <stdint.h>
+
 #define RESTORE_MARK_NAME "restore:without-state"
-#define RESTORE_MARK_ID   1u
+constexpr uint32_t RESTORE_MARK_ID = 1;
 
 #endif

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#define WORD_ROUNDS  2u
-#define FINAL_ROUNDS 4u
+constexpr uint32_t WORD_ROUNDS = 2;
+constexpr uint32_t FINAL_ROUNDS = 4;
 
 static uint64_t rotate_left(uint64_t value, unsigned bits)
 {

@@ -11,7 +11,7 @@
 #include <inttypes.h>
 
 /* A new reader costs page faults and a round trip for its proofs, so some closed ones are kept. */
-#define SPARE_READERS_MAX 4u
+constexpr uint32_t SPARE_READERS_MAX = 4;
 
 /* ---- Memory ---- */
 

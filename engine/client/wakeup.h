@@ -17,7 +17,7 @@
 
 /* Without an eventfd the owner sleeps at most this long before it looks for a wake. That delays
  * only a client's first wake, or those in a process without a free descriptor. */
-#define WAKEUP_LATE_NS 2000000u
+constexpr uint32_t WAKEUP_LATE_NS = 2'000'000;
 
 enum wakeup_bit { WAKEUP_PENDING = 1, WAKEUP_SLEEPING = 2 };
 

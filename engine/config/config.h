@@ -18,12 +18,12 @@
 
 #include <stdint.h>
 
-#define CONFIG_PATH_BYTES     512u
-#define CONFIG_HOST_BYTES     256u /* A name in DNS has at most 253 characters. */
-#define CONFIG_SPEC_BYTES     NIC_SPEC_BYTES
-#define CONFIG_FILE_BYTES_MAX 65536u
-#define CONFIG_VALUE_BYTES    1024u /* The text of one value. */
-#define GROUPS_MAX            64u
+constexpr uint32_t CONFIG_PATH_BYTES = 512;
+constexpr uint32_t CONFIG_HOST_BYTES = 256; /* A name in DNS has at most 253 characters. */
+constexpr uint32_t CONFIG_SPEC_BYTES = NIC_SPEC_BYTES;
+constexpr uint32_t CONFIG_FILE_BYTES_MAX = 65536;
+constexpr uint32_t CONFIG_VALUE_BYTES = 1024; /* The text of one value. */
+constexpr uint32_t GROUPS_MAX = 64;
 
 #define CONFIG_KEYS_DEFAULT "cluster.keys" /* Beside the configuration. */
 #define CONFIG_KEYS_OFF     "none"
@@ -175,7 +175,7 @@ bool config_key_omits_default(enum config_key key);
 /* The default of a size, a rate or a duration. */
 uint64_t config_key_default(enum config_key key);
 
-#define CONFIG_NUMBERS_MAX 2u /* A range has two. */
+constexpr uint32_t CONFIG_NUMBERS_MAX = 2; /* A range has two. */
 
 struct config_number {
     const char *json_name;

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ID_STEP         0x9e3779b97f4a7c15ull
+constexpr uint64_t ID_STEP = 0x9e3779b97f4a7c15;
 #define DATA_SUFFIX_MAX "/group63"
-#define JUMP_MULTIPLIER 2862933555777941757ull
+constexpr uint64_t JUMP_MULTIPLIER = 2862933555777941757;
 
 static_assert(GROUPS_MAX == 64, "DATA_SUFFIX_MAX contains the last number");
 

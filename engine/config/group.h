@@ -9,7 +9,7 @@
 
 #include "engine/config/config.h"
 
-#define GROUP_PORT_STEP 100u
+constexpr uint32_t GROUP_PORT_STEP = 100;
 
 /* Derive the configuration of one group, which is below all->group_count. It has no `groups` key,
  * and its group_count is 1. `one` may be `all`.

@@ -15,9 +15,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PORT_MAX             65535u
-#define HOST_PAUSE_NS        250000000
-#define OWN_HOST_PATIENCE_NS 5000000000ull
+constexpr uint32_t PORT_MAX = 65535;
+constexpr int HOST_PAUSE_NS = 250'000'000;
+constexpr uint64_t OWN_HOST_PATIENCE_NS = 5'000'000'000;
 
 bool config_host_is_group(const char *host)
 {

@@ -15,9 +15,9 @@
 #include <string.h>
 #include <time.h>
 
-#define SELDOM_NS      10000000000ull
-#define OFTEN_FIRST_NS 100000000ull /* No host is looked up more often than this. */
-#define OFTEN_LAST_NS  2000000000ull
+constexpr uint64_t SELDOM_NS = 10'000'000'000;
+constexpr uint64_t OFTEN_FIRST_NS = 100'000'000; /* No host is looked up more often than this. */
+constexpr uint64_t OFTEN_LAST_NS = 2'000'000'000;
 
 /* When a host is looked up. The poll loop writes the atomic members, and the thread the others. */
 struct schedule {

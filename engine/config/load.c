@@ -14,8 +14,8 @@
 
 /* A pipe without a writer is refused after PIPE_WAIT_MS, and one that stays empty after
  * PIPE_WAITS_MAX times that: its writer may have to ask for a password. */
-#define PIPE_WAIT_MS   5000
-#define PIPE_WAITS_MAX 24
+constexpr int PIPE_WAIT_MS = 5000;
+constexpr int PIPE_WAITS_MAX = 24;
 
 /* Whether this is a folder that contains a log, or a block device. DATA_LOG_NAME is the file's
  * name. */

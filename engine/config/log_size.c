@@ -8,7 +8,7 @@
 
 /* The leader of a quiet log must fill a segment with no-ops in half of `retention_age`. A segment
  * of this many bytes for each second of the age allows it about 25 ms for a commit. */
-#define SEGMENT_BYTES_PER_AGE_S (1u << 20)
+constexpr uint32_t SEGMENT_BYTES_PER_AGE_S = 1u << 20;
 
 static bool is_given(const struct config *config, enum config_key key)
 {

@@ -5,7 +5,7 @@
 #include "engine/config/group.h"
 #include "engine/config/log_size.h"
 
-#define HEARTBEAT_NS_MIN 1000000u /* The shortest default. */
+constexpr uint32_t HEARTBEAT_NS_MIN = 1'000'000; /* The shortest default. */
 
 /* The line for a message about a key: that of the key, of its section, or the last one. */
 static uint32_t key_line(const struct parse *parse, enum config_key key)

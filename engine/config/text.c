@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
-#define SECRET_DIGITS_MIN 32u /* Half of a secret. */
+constexpr uint32_t SECRET_DIGITS_MIN = 32; /* Half of a secret. */
 
 /* ---- Encodings. ---- */
 

@@ -10,7 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define NAME_BYTES 64u
+constexpr uint32_t NAME_BYTES = 64;
 
 /* Returns a socket that has this name, or else is connected to it; or -errno. */
 static int open_named(const char text[NAME_BYTES], bool binds)

@@ -34,7 +34,7 @@ bool node_mark_exists(enum node_mark mark,
 
 /* One mark goes the other way: the exporter asks the nodes to release a TCP port, which they can do
  * without. They look for it once in NODE_MARK_LOOK_NS. Returns like node_mark_open(). */
-#define NODE_MARK_LOOK_NS 1000000000ull
+constexpr uint64_t NODE_MARK_LOOK_NS = 1'000'000'000;
 int node_mark_want_port(uint16_t port);
 bool node_mark_port_is_wanted(uint16_t port);
 

@@ -14,12 +14,12 @@
 #include <thole_Native.h>
 #include <unistd.h>
 
-#define NS_PER_SECOND  1000000000
-#define OUTCOMES_MAX   ((int)thole_Native_OUTCOMES_MAX)
-#define OUTCOME_VALUES ((int)thole_Native_OUTCOME_VALUES)
+constexpr int NS_PER_SECOND = 1'000'000'000;
+constexpr int OUTCOMES_MAX = (int)thole_Native_OUTCOMES_MAX;
+constexpr int OUTCOME_VALUES = (int)thole_Native_OUTCOME_VALUES;
 
 /* With a shorter time limit an outage would stop the session. */
-#define ENDLESS_NS (1ull << 60)
+constexpr uint64_t ENDLESS_NS = 1ull << 60;
 
 static void *pointer_of(jlong handle)
 {

@@ -11,8 +11,9 @@
 #include "engine/seal/seal.h"
 #include "engine/wire/wire.h"
 
-#define DENIAL_NS     1000000000u
-#define DENIAL_GAP_NS 2000000000u /* Refusals that are further apart do not add up. */
+constexpr uint32_t DENIAL_NS = 1'000'000'000;
+/* Refusals that are further apart do not add up. */
+constexpr uint32_t DENIAL_GAP_NS = 2'000'000'000;
 
 /* A series of refusals. It begins with zeros. */
 struct denial {

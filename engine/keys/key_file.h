@@ -12,8 +12,8 @@
 #include "engine/config/config.h"
 #include "engine/seal/keys.h"
 
-#define KEYS_VARIABLE      "THOLE_KEYS"
-#define KEY_FILE_BYTES_MAX 65536u
+#define KEYS_VARIABLE "THOLE_KEYS"
+constexpr uint32_t KEY_FILE_BYTES_MAX = 65536;
 
 /* Whose keys these are. That decides which key must exist, and begins handshakes. */
 enum key_holder {

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define WORDS_MAX 4u /* One more than a valid line has. */
+constexpr uint32_t WORDS_MAX = 4; /* One more than a valid line has. */
 
 static_assert(KEY_NAME_MAX == 40, "KEY_NAME_FORM names it");
 

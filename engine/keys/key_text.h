@@ -19,7 +19,7 @@
 #include "engine/config/text.h"
 #include "engine/seal/keys.h"
 
-#define KEY_DIGITS     (2u * KEY_SECRET_BYTES)
+constexpr uint32_t KEY_DIGITS = 2u * KEY_SECRET_BYTES;
 #define KEY_LINE_BYTES (KEY_NAME_MAX + sizeof " reader " + KEY_DIGITS + 1u)
 #define KEY_NAME_FORM  "1 to 40 letters, digits or . _ - @"
 #define KEY_ROLE_FORM  "reader, writer, admin or node"

@@ -7,7 +7,7 @@
 
 /* `entries` holds at least this many, because it needs every entry that may be truncated, however
  * short they are. */
-#define ENTRIES_MIN 4096u
+constexpr uint32_t ENTRIES_MIN = 4096;
 
 static uint64_t stride_bytes_for(const struct log_disk *disk)
 {

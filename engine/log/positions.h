@@ -11,7 +11,7 @@
 
 #include <stdint.h>
 
-#define POSITIONS_BYTES_MAX (READERS_MAX * (uint32_t)sizeof(struct reader_position))
+constexpr uint32_t POSITIONS_BYTES_MAX = READERS_MAX * (uint32_t)sizeof(struct reader_position);
 
 struct positions {
     uint32_t count;

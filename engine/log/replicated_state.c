@@ -7,11 +7,11 @@
 #include <string.h>
 
 /* The segments of the largest ring, the one that begins at its end, and one more. */
-#define BOUNDARIES_MAX (SEGMENTS_MAX + 2u)
+constexpr uint32_t BOUNDARIES_MAX = SEGMENTS_MAX + 2u;
 
 /* How many boundaries may lie between the first one whose snapshot is not written and the end of
  * the log. */
-#define SNAPSHOTS_AHEAD (SNAPSHOTS_PENDING_MAX - 2u)
+constexpr uint32_t SNAPSHOTS_AHEAD = SNAPSHOTS_PENDING_MAX - 2u;
 
 uint64_t replicated_memory_bytes(void)
 {

@@ -23,11 +23,11 @@
 
 #include <stdint.h>
 
-#define REPLICATED_TRIMS_MAX          16u /* Appended, but not applied. */
-#define REPLICATED_CONFIGURATIONS_MAX 4u  /* At most one is uncommitted. */
-#define TRIM_BODY_BYTES               32u
-#define SNAPSHOT_BYTES                (CONFIGURATION_FIXED_BYTES + SESSIONS_FIRST_BYTES_MAX)
-#define SNAPSHOTS_PENDING_MAX         16u /* Applied, but not written to disk. */
+constexpr uint32_t REPLICATED_TRIMS_MAX = 16;         /* Appended, but not applied. */
+constexpr uint32_t REPLICATED_CONFIGURATIONS_MAX = 4; /* At most one is uncommitted. */
+constexpr uint32_t TRIM_BODY_BYTES = 32;
+constexpr uint32_t SNAPSHOT_BYTES = CONFIGURATION_FIXED_BYTES + SESSIONS_FIRST_BYTES_MAX;
+constexpr uint32_t SNAPSHOTS_PENDING_MAX = 16; /* Applied, but not written to disk. */
 
 static_assert(CONFIGURATION_BYTES_MAX + POSITIONS_BYTES_MAX <= SNAPSHOT_BYTES,
               "a snapshot with sessions is the largest one");

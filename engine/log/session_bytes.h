@@ -33,10 +33,10 @@ struct session_refused {
 };
 static_assert(sizeof(struct session_refused) == 16, "16 bytes in a body");
 
-#define SESSION_FIXED_BYTES 80u
-#define SESSION_RUN_BYTES   12u
+constexpr uint32_t SESSION_FIXED_BYTES = 80;
+constexpr uint32_t SESSION_RUN_BYTES = 12;
 /* The largest encoded session: in RECORD_RESTATED, and in a snapshot. */
-#define SESSION_BYTES_MAX (SESSION_FIXED_BYTES + SESSION_RUNS_MAX * SESSION_RUN_BYTES)
+constexpr uint32_t SESSION_BYTES_MAX = SESSION_FIXED_BYTES + SESSION_RUNS_MAX * SESSION_RUN_BYTES;
 
 /* Returns the size in bytes. */
 uint32_t session_encode(const struct session *session, uint8_t bytes[SESSION_BYTES_MAX]);

@@ -13,7 +13,7 @@
 
 #include <stdint.h>
 
-#define SESSION_SCAN_WORD_BITS 64u
+constexpr uint32_t SESSION_SCAN_WORD_BITS = 64;
 
 struct session_visitor {
     void (*visit)(void *context, const struct session *session, uint64_t restore_index);

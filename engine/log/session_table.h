@@ -14,12 +14,12 @@
 
 #include <stdint.h>
 
-#define SESSION_SLOTS  (SESSIONS_MAX + SESSIONS_UNNAMED_MAX)
-#define SESSION_CHAINS 16384u /* Each links the slots whose keys have the same hash. */
+constexpr uint32_t SESSION_SLOTS = SESSIONS_MAX + SESSIONS_UNNAMED_MAX;
+constexpr uint32_t SESSION_CHAINS = 16384; /* Each links the slots whose keys have the same hash. */
 
 /* A block is this many adjacent slots. */
-#define SESSION_BLOCK_SLOTS 40u
-#define SESSION_BLOCKS      ((SESSION_SLOTS + SESSION_BLOCK_SLOTS - 1) / SESSION_BLOCK_SLOTS)
+constexpr uint32_t SESSION_BLOCK_SLOTS = 40;
+constexpr uint32_t SESSION_BLOCKS = (SESSION_SLOTS + SESSION_BLOCK_SLOTS - 1) / SESSION_BLOCK_SLOTS;
 
 /* Adjacent sequence numbers that were all appended, or all refused. */
 struct session_run {

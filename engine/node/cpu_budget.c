@@ -3,7 +3,7 @@
 
 #include "engine/base/assert.h"
 
-#define MILLI 1000u
+constexpr uint32_t MILLI = 1000;
 
 void cpu_budget_init(struct cpu_budget *budget, uint32_t cpu_count, uint32_t quota)
 {

@@ -10,14 +10,14 @@
 
 #include <stdint.h>
 
-#define CPU_BUDGET_NONE UINT32_MAX /* In place of thousandths of a CPU: no limit. */
+constexpr uint32_t CPU_BUDGET_NONE = UINT32_MAX; /* In place of thousandths of a CPU: no limit. */
 
 /* The share of the quota for this process. Kernel threads and other processes get the rest. */
-#define CPU_BUDGET_QUOTA_PERCENT 90u
+constexpr uint32_t CPU_BUDGET_QUOTA_PERCENT = 90;
 /* The budget saves or lacks at most this CPU time, a small part of what a period allows. */
-#define CPU_BUDGET_BURST_NS 5000000
+constexpr int CPU_BUDGET_BURST_NS = 5'000'000;
 /* After this long without cpu_budget_account() the budget starts again at 0. */
-#define CPU_BUDGET_GAP_NS 500000000u
+constexpr uint32_t CPU_BUDGET_GAP_NS = 500'000'000;
 
 struct cpu_budget {
     uint32_t millicpus; /* The limit in thousandths of a CPU, or CPU_BUDGET_NONE. */

@@ -13,8 +13,8 @@
 #include <stdint.h>
 
 /* If this many checks in a row find another thread, the loop gives up ownership for this time. */
-#define CPU_OWNERSHIP_CHECKS  8u
-#define CPU_OWNERSHIP_LOST_NS 1000000000u
+constexpr uint32_t CPU_OWNERSHIP_CHECKS = 8;
+constexpr uint32_t CPU_OWNERSHIP_LOST_NS = 1'000'000'000;
 
 struct cpu_ownership {
     uint64_t preemptions;     /* At the last check. */

@@ -19,18 +19,18 @@
 
 /* A host that is only busy takes a CPU for a few milliseconds, and sharing one does not prevent
  * that. It would only cost latency: logs on one disk then no longer share flushes. */
-#define CPU_SHARING_PAUSE_MIN_NS 8000000u
+constexpr uint32_t CPU_SHARING_PAUSE_MIN_NS = 8'000'000;
 
 /* This many pauses within this time make the loops move together. */
-#define CPU_SHARING_PAUSES    3u
-#define CPU_SHARING_PAUSES_NS 1000000000u
+constexpr uint32_t CPU_SHARING_PAUSES = 3;
+constexpr uint32_t CPU_SHARING_PAUSES_NS = 1'000'000'000;
 
-#define CPU_SHARING_STAY_MIN_NS 60000000000ull
-#define CPU_SHARING_STAY_MAX_NS 3600000000000ull
+constexpr uint64_t CPU_SHARING_STAY_MIN_NS = 60'000'000'000;
+constexpr uint64_t CPU_SHARING_STAY_MAX_NS = 3'600'000'000'000;
 
 /* A load counts as concurrent for this long after several records were outstanding. If only pauses
  * make records queue up, fewer than 1 % of the records then meet one. */
-#define CPU_SHARING_CONCURRENT_NS 3000000000ull
+constexpr uint64_t CPU_SHARING_CONCURRENT_NS = 3'000'000'000;
 
 struct cpu_sharing {
     bool together;

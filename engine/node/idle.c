@@ -26,7 +26,7 @@ const char *const idle_mode_names[] = {
     [IDLE_AUTO] = "auto",   [IDLE_SPIN] = "spin",   [IDLE_YIELD] = "yield",
     [IDLE_BLOCK] = "block", [IDLE_SLEEP] = "sleep", nullptr,
 };
-#define MODE_COUNT (sizeof(idle_mode_names) / sizeof(idle_mode_names[0]) - 1)
+constexpr uint64_t MODE_COUNT = sizeof(idle_mode_names) / sizeof(idle_mode_names[0]) - 1;
 
 const char *idle_mode_name(enum idle_mode mode)
 {

@@ -29,25 +29,26 @@
 /* A step that comes IDLE_LATE_NS late shows that other threads had the CPU, or that the whole
  * machine paused. After IDLE_LATE_COUNT of the first kind within IDLE_LATE_IN_NS the CPU counts as
  * crowded for IDLE_CROWDED_NS. */
-#define IDLE_LATE_NS    1000000u
-#define IDLE_LATE_COUNT 8u
-#define IDLE_LATE_IN_NS 500000000u
-#define IDLE_CROWDED_NS 1000000000u
-#define IDLE_ACCOUNT_NS 500000u /* Between two checks of pauses and CPU times. */
+constexpr uint32_t IDLE_LATE_NS = 1'000'000;
+constexpr uint32_t IDLE_LATE_COUNT = 8;
+constexpr uint32_t IDLE_LATE_IN_NS = 500'000'000;
+constexpr uint32_t IDLE_CROWDED_NS = 1'000'000'000;
+constexpr uint32_t IDLE_ACCOUNT_NS = 500'000; /* Between two checks of pauses and CPU times. */
 
 /* Polling through a wait for work is *wasted* if commits take IDLE_SLOW_COMMIT_NS, because waking
  * up adds little to them. Where CPUs are few, it is also wasted if the wait lasts
  * IDLE_LONG_WAIT_NS; a writer with one record at a time causes shorter ones. A loop sleeps while
  * over a third of its recent time was wasted. IDLE_WASTE_MAX_NS bounds that memory, so a load that
  * rises is polled again within milliseconds, and one pause changes nothing. */
-#define IDLE_SLOW_COMMIT_NS 900000u
-#define IDLE_LONG_WAIT_NS   400000u
-#define IDLE_WASTE_MAX_NS   4000000
+constexpr uint32_t IDLE_SLOW_COMMIT_NS = 900'000;
+constexpr uint32_t IDLE_LONG_WAIT_NS = 400'000;
+constexpr int IDLE_WASTE_MAX_NS = 4'000'000;
 
 /* A machine is *small* if it has at most this many CPUs beyond the loops of this process. */
-#define IDLE_SPARE_CPUS_MAX 2u
+constexpr uint32_t IDLE_SPARE_CPUS_MAX = 2;
 
-#define IDLE_SHORT_NAP_NS 50000u /* A sleep between commits, if a device has no descriptor. */
+/* A sleep between commits, if a device has no descriptor. */
+constexpr uint32_t IDLE_SHORT_NAP_NS = 50000;
 
 static_assert(2 * IDLE_ACCOUNT_NS <= IDLE_LATE_NS,
               "the time that the thread waited is known before a step is late");

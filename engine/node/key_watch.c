@@ -12,7 +12,7 @@
 
 /* A file is read when it has not changed for this long, so that a writer has probably finished.
  * Twice this is well below the time for which a client with a new key bears refusals. */
-#define WATCH_NS 100000000u
+constexpr uint32_t WATCH_NS = 100'000'000;
 
 static struct {
     const char *path; /* nullptr: the node has no keys. */

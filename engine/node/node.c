@@ -17,9 +17,9 @@
 
 #include <string.h>
 
-#define NODE_LOG_MEMORY_BYTES (4u * 1024u * 1024u)
-#define FAILED_WAKE_NS        10000000u
-#define CHORES_NS             50000000u
+constexpr uint32_t NODE_LOG_MEMORY_BYTES = 4u * 1024u * 1024u;
+constexpr uint32_t FAILED_WAKE_NS = 10'000'000;
+constexpr uint32_t CHORES_NS = 50'000'000;
 
 static_assert(NODE_LOG_MEMORY_BYTES >= LOG_MEMORY_MIN, "the log's slots fit");
 static_assert(NODE_LOG_MEMORY_BYTES <= LOG_MEMORY_MAX, "the log's slots are bounded");

@@ -13,9 +13,9 @@
 
 #include <string.h>
 
-#define CLOSE_NAPS_MAX 2000u /* From when the process ends. */
-#define CLOSE_NAP_NS   1000000u
-#define AWAIT_NAP_NS   10000000u
+constexpr uint32_t CLOSE_NAPS_MAX = 2000; /* From when the process ends. */
+constexpr uint32_t CLOSE_NAP_NS = 1'000'000;
+constexpr uint32_t AWAIT_NAP_NS = 10'000'000;
 
 uint64_t node_disk_memory_bytes(const struct node_config *config)
 {

@@ -5,12 +5,12 @@
 #include "engine/node/internal.h"
 #include "net/dpdk/nic_dpdk.h"
 
-#define NAP_NS 1000000u /* Between two looks at a loop's thread. */
+constexpr uint32_t NAP_NS = 1'000'000; /* Between two looks at a loop's thread. */
 
 /* The groups wait this long for each other's disks, one of which may refuse the whole start. */
-#define OPEN_NAPS_MAX 3000u
+constexpr uint32_t OPEN_NAPS_MAX = 3000;
 /* Closing a disk can hang too. This exceeds a stop, a stuck submit and the wait for requests. */
-#define END_NAPS_MAX (2 * DISK_DEAD_NS / NAP_NS)
+constexpr uint64_t END_NAPS_MAX = 2 * DISK_DEAD_NS / NAP_NS;
 
 /* Each step returns 0, or -errno with `fault` set and the group in `failed`. */
 

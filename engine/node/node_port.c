@@ -21,8 +21,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define PEER_REPORT_NS 2000000000u /* Open vSwitch tries to connect once a second. */
-#define ARP_REPORT_NS  2000000000u
+/* Open vSwitch tries to connect once a second. */
+constexpr uint32_t PEER_REPORT_NS = 2'000'000'000;
+constexpr uint32_t ARP_REPORT_NS = 2'000'000'000;
 
 /* The words with which every frame of this cluster begins. */
 static struct nic_accept cluster_accept(const struct config *cluster)

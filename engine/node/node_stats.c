@@ -14,8 +14,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define FILE_BYTES    512u
-#define FLUSHES_FIELD 15u /* In a device's statistics, from 0. Linux has it since 5.5. */
+constexpr uint32_t FILE_BYTES = 512;
+/* In a device's statistics, from 0. Linux has it since 5.5. */
+constexpr uint32_t FLUSHES_FIELD = 15;
 
 static uint64_t time_on(clockid_t clock)
 {

@@ -11,7 +11,7 @@
 #include "engine/node/poll_loop.h"
 #include "engine/replica/replica.h"
 
-#define NODE_STATS_PATH_BYTES 96u
+constexpr uint32_t NODE_STATS_PATH_BYTES = 96;
 
 /* All pointers are borrowed. What they point to is read on the loop's thread, from its first poll
  * on. */

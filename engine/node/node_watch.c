@@ -11,7 +11,8 @@
 
 #include "engine/base/clock.h"
 
-#define RETRY_NS NS_PER_SEC /* Between two attempts to open a log that may still come. */
+/* Between two attempts to open a log that may still come. */
+constexpr uint64_t RETRY_NS = NS_PER_SEC;
 
 /* ---- Opening the disk. ---- */
 

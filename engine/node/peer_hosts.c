@@ -3,9 +3,9 @@
 
 #include "engine/replica/members/peer_address.h"
 
-#define MEMBERS_NS 500000000u /* Between two searches for members with new hosts. */
-#define HURRY_NS   100000000u /* For this long after a rate has risen, ... */
-#define COLLECT_NS 2000000u   /* ... results are collected this often. */
+constexpr uint32_t MEMBERS_NS = 500'000'000; /* Between two searches for members with new hosts. */
+constexpr uint32_t HURRY_NS = 100'000'000;   /* For this long after a rate has risen, ... */
+constexpr uint32_t COLLECT_NS = 2'000'000;   /* ... results are collected this often. */
 
 static_assert(NODE_ID_MAX == 63, "each bit of a set but the first is a node");
 

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 /* A node that has only lost its volume finds its cluster sooner, and needs no permission. */
-#define QUIET_NS 3000000000ull
+constexpr uint64_t QUIET_NS = 3'000'000'000;
 
 void permission_look(struct permission *permission)
 {

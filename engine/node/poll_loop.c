@@ -17,9 +17,9 @@
 #include <stdckdint.h>
 #include <stddef.h>
 
-#define POLL_LOOP_LEAVE   (UINT32_MAX - 1)
-#define POLL_LOOP_NAP_NS  20000u   /* Between two checks of `wanted` or `active`. */
-#define POLL_LOOP_WAIT_NS 1000000u /* The same while tasks are opened or closed. */
+constexpr uint32_t POLL_LOOP_LEAVE = UINT32_MAX - 1;
+constexpr uint32_t POLL_LOOP_NAP_NS = 20000;      /* Between two checks of `wanted` or `active`. */
+constexpr uint32_t POLL_LOOP_WAIT_NS = 1'000'000; /* The same while tasks are opened or closed. */
 
 int poll_loop_pin(int cpu)
 {

@@ -70,9 +70,9 @@ struct poll_loop_config {
     void (*leave)(void);
 };
 
-#define POLL_LOOP_LIGHT_WORK 16u         /* Little work: about that of one short entry. */
-#define POLL_LOOP_STOP_NS    2000000000u /* Longest wait for a clean end. */
-#define POLL_LOOP_NONE       UINT32_MAX  /* No set runs. */
+constexpr uint32_t POLL_LOOP_LIGHT_WORK = 16; /* Little work: about that of one short entry. */
+constexpr uint32_t POLL_LOOP_STOP_NS = 2'000'000'000; /* Longest wait for a clean end. */
+constexpr uint32_t POLL_LOOP_NONE = UINT32_MAX;       /* No set runs. */
 
 enum poll_loop_stage {
     POLL_LOOP_PREPARING,
@@ -88,7 +88,8 @@ struct poll_loop_clock {
     bool running;
 };
 
-#define POLL_LOOP_PAUSE_NS 1000000u /* An iteration that begins so late follows a pause. */
+/* An iteration that begins so late follows a pause. */
+constexpr uint32_t POLL_LOOP_PAUSE_NS = 1'000'000;
 
 /* How the loop has spent its time. Only its thread may read this. */
 struct poll_loop_usage {

@@ -9,11 +9,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define TIMER_SLACK_NS 1000ul /* The kernel's default of 50 us would double a nap. */
+constexpr uint64_t TIMER_SLACK_NS = 1000; /* The kernel's default of 50 us would double a nap. */
 
 /* The time slice of the thread. The default of about 3 ms is as long as many commits. Linux ignores
  * the request before 6.12. */
-#define SLICE_NS 100000u
+constexpr uint32_t SLICE_NS = 100'000;
 
 /* For sched_setattr(2): this C library has neither type nor function. */
 struct attributes {

@@ -11,8 +11,8 @@
 
 /* The least times between two lines that the log is full, and between two about the same kind of
  * refusal. A client with a wrong key may go on for days. */
-#define FULL_REPORT_INTERVAL_NS    10000000000ull
-#define REFUSAL_REPORT_INTERVAL_NS 60000000000ull
+constexpr uint64_t FULL_REPORT_INTERVAL_NS = 10'000'000'000;
+constexpr uint64_t REFUSAL_REPORT_INTERVAL_NS = 60'000'000'000;
 
 enum refusal_kind {
     REFUSAL_UNKNOWN_KEY,

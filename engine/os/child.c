@@ -16,9 +16,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define STREAM_COUNT     3 /* stdin, stdout and stderr. */
-#define WAIT_NAP_NS      1000000u
-#define EXIT_NOT_STARTED 127
+constexpr int STREAM_COUNT = 3; /* stdin, stdout and stderr. */
+constexpr uint32_t WAIT_NAP_NS = 1'000'000;
+constexpr int EXIT_NOT_STARTED = 127;
 
 static const char *program_of(const struct child_config *config)
 {

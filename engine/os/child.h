@@ -16,8 +16,8 @@
 #include <sys/types.h>
 
 #define CHILD_THIS_PROGRAM "/proc/self/exe"
-#define CHILD_STOP_NS      2000000000ull /* Enough for a server to end after SIGTERM. */
-#define CHILD_TEXT_BYTES   320u
+constexpr uint64_t CHILD_STOP_NS = 2'000'000'000; /* Enough for a server to end after SIGTERM. */
+constexpr uint32_t CHILD_TEXT_BYTES = 320;
 
 /* A descriptor of 0 means "not given". The caller closes its own copies after child_start(). */
 struct child_config {

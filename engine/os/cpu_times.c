@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define PATH_TEXT_BYTES  64u
-#define TIMES_TEXT_BYTES 96u /* Three numbers of up to 20 digits. */
+constexpr uint32_t PATH_TEXT_BYTES = 64;
+constexpr uint32_t TIMES_TEXT_BYTES = 96; /* Three numbers of up to 20 digits. */
 
 int cpu_times_open(pid_t thread)
 {

@@ -8,8 +8,8 @@
 #include <stdint.h>
 #include <unistd.h>
 
-#define ACTIONS_MAX 2u
-#define CODE_SIGNAL 128 /* As shells and container engines report a signal. */
+constexpr uint32_t ACTIONS_MAX = 2;
+constexpr int CODE_SIGNAL = 128; /* As shells and container engines report a signal. */
 
 static void (*actions[ACTIONS_MAX])(void);
 static _Atomic uint32_t action_count;

@@ -16,8 +16,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define NUMBER_BYTES     32u
-#define OPEN_FOLDERS_MAX 16
+constexpr uint32_t NUMBER_BYTES = 32;
+constexpr int OPEN_FOLDERS_MAX = 16;
 
 /* Fill `path` from the caller's variable arguments. A path that is too long becomes "", which names
  * no file. Only a macro can call va_start() for its caller. */

@@ -16,9 +16,9 @@
 #include <stdio.h>
 #include <sys/types.h>
 
-#define FILE_LINE_BYTES    8192u /* A longer line is returned in parts. */
-#define FILE_LINES_MAX     (1u << 24)
-#define FOLDER_ENTRIES_MAX (1u << 24)
+constexpr uint32_t FILE_LINE_BYTES = 8192; /* A longer line is returned in parts. */
+constexpr uint32_t FILE_LINES_MAX = 1u << 24;
+constexpr uint32_t FOLDER_ENTRIES_MAX = 1u << 24;
 
 /* ---- Reading. Each text ends with a NUL, is truncated to `bytes`, and is "" on failure. ---- */
 

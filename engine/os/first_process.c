@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <unistd.h>
 
-#define CODE_SIGNAL 128 /* As shells and container engines report a signal. */
+constexpr int CODE_SIGNAL = 128; /* As shells and container engines report a signal. */
 
 static const int endings[] = {SIGHUP, SIGINT, SIGQUIT, SIGPIPE, SIGTERM};
 static const uint32_t ending_count = sizeof endings / sizeof endings[0];

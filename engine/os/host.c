@@ -15,11 +15,12 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#define SYS_CPU              "/sys/devices/system/cpu"
-#define SYS_CLOCK            "/sys/devices/system/clocksource/clocksource0"
-#define SYS_NODE             "/sys/devices/system/node/node"
-#define CAP_IPC_LOCK         14u         /* linux/capability.h */
-#define FIRST_USER_NAMESPACE 0xeffffffdu /* Its inode number: PROC_USER_INIT_INO in the kernel. */
+#define SYS_CPU   "/sys/devices/system/cpu"
+#define SYS_CLOCK "/sys/devices/system/clocksource/clocksource0"
+#define SYS_NODE  "/sys/devices/system/node/node"
+constexpr uint32_t CAP_IPC_LOCK = 14; /* linux/capability.h */
+/* Its inode number: PROC_USER_INIT_INO in the kernel. */
+constexpr uint32_t FIRST_USER_NAMESPACE = 0xeffffffd;
 
 uint64_t host_capabilities(void)
 {

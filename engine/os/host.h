@@ -12,10 +12,11 @@
 
 #include <stdint.h>
 
-#define HOST_TEXT_BYTES     160u
-#define HOST_CPUS_MAX       1024u
-#define HOST_LIST_BYTES     (4u * HOST_CPUS_MAX) /* For a list that names each CPU singly. */
-#define HOST_NUMA_NODES_MAX 64u
+constexpr uint32_t HOST_TEXT_BYTES = 160;
+constexpr uint32_t HOST_CPUS_MAX = 1024;
+/* For a list that names each CPU singly. */
+constexpr uint32_t HOST_LIST_BYTES = 4u * HOST_CPUS_MAX;
+constexpr uint32_t HOST_NUMA_NODES_MAX = 64;
 
 struct host {
     char cpu[HOST_TEXT_BYTES]; /* The model. */

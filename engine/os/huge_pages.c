@@ -14,11 +14,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define MACHINE      "/sys/kernel/mm/hugepages"
-#define COUNT        "%s/hugepages-%" PRIu64 "kB/%s_hugepages"
-#define USUAL_KIB    2048u /* x86 has this size, and so has ARM with any base page. */
-#define SPARE_PAGES  8u
-#define FOLDER_BYTES 64u
+#define MACHINE "/sys/kernel/mm/hugepages"
+#define COUNT   "%s/hugepages-%" PRIu64 "kB/%s_hugepages"
+constexpr uint32_t USUAL_KIB = 2048; /* x86 has this size, and so has ARM with any base page. */
+constexpr uint32_t SPARE_PAGES = 8;
+constexpr uint32_t FOLDER_BYTES = 64;
 
 constexpr uint64_t TURN_WAIT_NS = 10 * NS_PER_SEC;
 constexpr uint64_t TURN_PAUSE_NS = 5 * NS_PER_MS;

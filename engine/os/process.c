@@ -14,9 +14,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define STAT_BYTES  2048u
-#define PASSES_MAX  20u
-#define PARENTS_MAX 64u
+constexpr uint32_t STAT_BYTES = 2048;
+constexpr uint32_t PASSES_MAX = 20;
+constexpr uint32_t PARENTS_MAX = 64;
 
 /* Fields of /proc/PID/stat, numbered as in proc(5). */
 enum {

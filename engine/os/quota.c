@@ -15,10 +15,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NUMBERS_BYTES  64u
-#define MOUNT_FIELDS   16u        /* Of a line of mountinfo. */
-#define KERNEL_BYTES   (2u << 20) /* A limit also counts page tables and stacks. */
-#define MILLI_PER_UNIT 1000u
+constexpr uint32_t NUMBERS_BYTES = 64;
+constexpr uint32_t MOUNT_FIELDS = 16;       /* Of a line of mountinfo. */
+constexpr uint32_t KERNEL_BYTES = 2u << 20; /* A limit also counts page tables and stacks. */
+constexpr uint32_t MILLI_PER_UNIT = 1000;
 
 /* A mounted hierarchy of groups that can have a controller, such as "cpu". */
 struct hierarchy {
@@ -206,7 +206,8 @@ uint32_t quota_millicpus(const struct quota *quota)
 
 /* ---- Memory ---- */
 
-#define UNLIMITED_BYTES (1ull << 62) /* Version 1 has a number near 2^63 for no limit. */
+/* Version 1 has a number near 2^63 for no limit. */
+constexpr uint64_t UNLIMITED_BYTES = 1ull << 62;
 
 struct memory_limits {
     uint64_t memory_bytes;

@@ -14,8 +14,8 @@
 
 #include <stdint.h>
 
-#define QUOTA_PATH_BYTES 512u
-#define QUOTA_GROUPS_MAX 64u /* From the group of the process up to the root. */
+constexpr uint32_t QUOTA_PATH_BYTES = 512;
+constexpr uint32_t QUOTA_GROUPS_MAX = 64; /* From the group of the process up to the root. */
 
 struct quota {
     uint64_t time_us;            /* CPU time in each period; 0: there is no quota. */

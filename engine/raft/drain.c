@@ -9,7 +9,7 @@
 #include <string.h>
 
 /* The part of an effect that all kinds but CREATE_ENTRY use. */
-#define EFFECT_BYTES (offsetof(struct raft_effect, send) + sizeof(struct raft_message))
+constexpr uint64_t EFFECT_BYTES = offsetof(struct raft_effect, send) + sizeof(struct raft_message);
 
 /* The caller's array of effects. */
 struct drain {

@@ -13,11 +13,11 @@
 #include "engine/raft/internal.h"
 
 /* The hard state has two copies, and a vote may have to wait for an earlier write of both. */
-#define VOTE_WRITES_MAX 4u
+constexpr uint32_t VOTE_WRITES_MAX = 4;
 /* A failed term lasts as long as the slow writes, however short the wait. So it grows fast. */
-#define PATIENCE_GROWTH 4u
+constexpr uint32_t PATIENCE_GROWTH = 4;
 /* A node repeats its PRE_VOTE with each heartbeat interval. One of these may be lost. */
-#define AWAITED_HEARTBEATS 3u
+constexpr uint32_t AWAITED_HEARTBEATS = 3;
 
 /* How long a term without a leader waits for votes (rule B11). The voters' disks are probably as
  * slow as this node's. In case they are slower, each term that has failed lengthens the wait. */

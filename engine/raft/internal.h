@@ -82,7 +82,7 @@ enum first_round {
 
 /* The token of a PRE_VOTE that a candidate repeats while it writes its vote (rule B14). No other
  * request has it, so a reply counts for nothing. */
-#define CANDIDATE_TOKEN 0u
+constexpr uint32_t CANDIDATE_TOKEN = 0;
 
 struct raft {
     struct raft_config config;

@@ -38,7 +38,7 @@
 
 #include <stdint.h>
 
-#define RAFT_NO_NODE 0u /* Node ids begin at 1. */
+constexpr uint32_t RAFT_NO_NODE = 0; /* Node ids begin at 1. */
 
 /* A set of node ids: bit i is node i. */
 typedef uint64_t raft_set;

@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-#define BULK_AES_STATE_BYTES 1280u /* Version 2 needs this many, and 1.3 needs 1024. */
+constexpr uint32_t BULK_AES_STATE_BYTES = 1280; /* Version 2 needs this many, and 1.3 needs 1024. */
 
 struct gcm_key_data;
 struct gcm_context_data;

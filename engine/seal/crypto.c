@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define NONCE_BYTES 12u
+constexpr uint32_t NONCE_BYTES = 12;
 
 /* Noise: four zeros, then the counter; big endian for AESGCM and little endian for ChaChaPoly. */
 static void nonce_write(enum suite suite, uint64_t counter, uint8_t nonce[NONCE_BYTES])

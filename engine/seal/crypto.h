@@ -13,8 +13,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define CRYPTO_KEY_BYTES 32u /* Also of a hash, and of a point of X25519. */
-#define CRYPTO_TAG_BYTES 16u
+constexpr uint32_t CRYPTO_KEY_BYTES = 32; /* Also of a hash, and of a point of X25519. */
+constexpr uint32_t CRYPTO_TAG_BYTES = 16;
 
 /* The compiler checks each pointer against the declaration in the library's header. */
 #define CRYPTO_FIND(library, name) (__extension__(typeof(&(name))) dlsym(library, #name))

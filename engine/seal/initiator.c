@@ -12,7 +12,7 @@
 #include "engine/seal/internal.h"
 
 /* A client that waits sends several HELLO frames in this time. */
-#define REFUSAL_VALID_NS 5000000000ull
+constexpr uint64_t REFUSAL_VALID_NS = 5'000'000'000;
 
 static struct destination *destination_find(struct seal *seal, struct nic_address address)
 {

@@ -17,8 +17,9 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#define LINE_BYTES        64u
-#define CHANNEL_SLOTS_MAX 65536u /* The lower half of a channel's number is its slot. */
+constexpr uint32_t LINE_BYTES = 64;
+/* The lower half of a channel's number is its slot. */
+constexpr uint32_t CHANNEL_SLOTS_MAX = 65536;
 
 static_assert(offsetof(struct hello_layout, message) == NOISE_PROLOGUE_BYTES,
               "all of a HELLO is authenticated");
@@ -139,11 +140,11 @@ struct job {
     uint16_t reply_port; /* For the channel. */
 };
 
-#define JOBS_MAX 64u
+constexpr uint32_t JOBS_MAX = 64;
 /* A job that a frame asks for begins only while fewer are in progress. So the frames of others
  * cannot keep this side from beginning a handshake, and peers pass the queue of clients. */
-#define JOBS_BEFORE_READING   (JOBS_MAX - SEAL_DESTINATIONS)
-#define JOBS_BEFORE_ANSWERING 2u
+constexpr uint32_t JOBS_BEFORE_READING = JOBS_MAX - SEAL_DESTINATIONS;
+constexpr uint32_t JOBS_BEFORE_ANSWERING = 2;
 
 /* A ring. The counts only grow: finished <= computed <= submitted. */
 struct jobs {
@@ -239,10 +240,10 @@ static inline bool rate_allows(struct rate *rate, uint64_t cost_ns, uint64_t now
     return true;
 }
 
-#define HANDSHAKE_COST_NS (1000000000ull / SEAL_HANDSHAKES_PER_S)
-#define REFUSAL_COST_NS   (1000000000ull / SEAL_REFUSALS_PER_S)
+constexpr uint64_t HANDSHAKE_COST_NS = 1000000000ull / SEAL_HANDSHAKES_PER_S;
+constexpr uint64_t REFUSAL_COST_NS = 1000000000ull / SEAL_REFUSALS_PER_S;
 /* More than libsodium's deepest call, whose locals hold secrets. */
-#define HANDSHAKE_STACK_BYTES 12288u
+constexpr uint32_t HANDSHAKE_STACK_BYTES = 12288;
 
 /* Call this after each use of a key's secret. */
 static inline void seal_wipe_traces(const struct seal *seal)

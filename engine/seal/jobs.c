@@ -9,7 +9,7 @@
 #include "engine/seal/internal.h"
 
 /* The layer looks for results at this interval, which is about the time of one job. */
-#define JOB_POLL_NS 100000u
+constexpr uint32_t JOB_POLL_NS = 100'000;
 
 static_assert((JOBS_MAX & (JOBS_MAX - 1)) == 0, "the counts may wrap");
 static_assert(SEAL_DESTINATIONS + NODES_MAX + JOBS_BEFORE_ANSWERING <= JOBS_MAX,

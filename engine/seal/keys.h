@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-#define KEY_SECRET_BYTES 32u
+constexpr uint32_t KEY_SECRET_BYTES = 32;
 
 struct seal_key {
     char name[KEY_NAME_MAX + 1];

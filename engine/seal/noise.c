@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#define OUTPUTS_MAX 3u
+constexpr uint32_t OUTPUTS_MAX = 3;
 
 static void
 mix_hash(const struct sodium *sodium, struct noise *noise, const void *data, uint32_t bytes)

@@ -11,8 +11,8 @@
 
 #include "engine/seal/crypto.h"
 
-#define NOISE_PROLOGUE_BYTES   56u
-#define NOISE_HASHED_BYTES_MAX 64u /* Of a prologue, and of a payload with its tag. */
+constexpr uint32_t NOISE_PROLOGUE_BYTES = 56;
+constexpr uint32_t NOISE_HASHED_BYTES_MAX = 64; /* Of a prologue, and of a payload with its tag. */
 
 struct noise {
     enum suite suite;

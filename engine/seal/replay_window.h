@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-#define REPLAY_WORDS (SEAL_WINDOW_FRAMES / 64 + 1)
+constexpr uint32_t REPLAY_WORDS = SEAL_WINDOW_FRAMES / 64 + 1;
 
 struct replay_window {
     uint32_t highest;

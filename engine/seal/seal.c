@@ -9,7 +9,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define ALIGNMENT_BYTES (6u * LINE_BYTES) /* Lost between the parts of one region. */
+constexpr uint32_t ALIGNMENT_BYTES = 6u * LINE_BYTES; /* Lost between the parts of one region. */
 
 static_assert(KEY_SECRET_BYTES == CRYPTO_KEY_BYTES, "a secret is Noise's psk");
 static_assert(SEAL_RENEW_FRAMES <= UINT32_MAX / SEAL_END_FACTOR, "a counter never wraps");

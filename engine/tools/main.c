@@ -16,9 +16,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define COMMAND_NAME_BYTES 64
-#define BENCH_PROGRAM      "thole-bench"
-#define CALLER_VARIABLE    "THOLE_CALLER_COMMIT" /* Of the executing `thole`. */
+constexpr int COMMAND_NAME_BYTES = 64;
+#define BENCH_PROGRAM   "thole-bench"
+#define CALLER_VARIABLE "THOLE_CALLER_COMMIT" /* Of the executing `thole`. */
 
 /* The commands by task, in the order in which a newcomer needs them. */
 static const struct {

@@ -140,7 +140,7 @@ struct wire_change {
     struct nic_address address; /* That of the payload, as the sender resolved it. */
 };
 
-#define WIRE_ADDRESS_BYTES_MAX ((uint32_t)sizeof(struct ipv6) + MEMBER_ADDRESS_BYTES)
+constexpr uint32_t WIRE_ADDRESS_BYTES_MAX = (uint32_t)sizeof(struct ipv6) + MEMBER_ADDRESS_BYTES;
 
 /* These continue enum raft_change_outcome. */
 enum wire_change_outcome {
@@ -184,7 +184,7 @@ enum wire_position_outcome : uint8_t {
     WIRE_POSITION_OUTCOME_COUNT
 };
 
-#define WIRE_READERS_MAX 20u /* Of one reply. */
+constexpr uint32_t WIRE_READERS_MAX = 20; /* Of one reply. */
 
 /* POSITION_REPLY: with DONE the payload is `count` times struct reader_position. */
 struct wire_position_reply {

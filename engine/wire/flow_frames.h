@@ -44,7 +44,7 @@ struct wire_read_range {
 };
 
 /* A node pads a frame of a stream to its full size if fewer bytes than these remain. */
-#define WIRE_STREAM_PADDING_BYTES 40u
+constexpr uint32_t WIRE_STREAM_PADDING_BYTES = 40;
 
 /* In a stream, a record whose first reserved byte is 1 has a time between its header and its
  * payload. The later records of the frame have the same time, until one has another. */

@@ -11,45 +11,45 @@
 
 /* Terms, indexes, positions, offsets and sequence numbers are below this, so the sum of two never
  * overflows. */
-#define NUMBER_LIMIT (1ull << 63)
+constexpr uint64_t NUMBER_LIMIT = 1ull << 63;
 
-#define ACK_MATCHED          1u
-#define ACK_BOOTSTRAPPED     2u
-#define ACK_MISSING          4u
-#define ACK_CLOCK            8u
-#define ACK_WANTS_COMMITS    16u
-#define ACK_ECHO             32u
-#define READ_LINEARIZABLE    1u
-#define READ_WAITS           2u
-#define READ_BY_TIME         4u
-#define READ_PARTIAL         1u
-#define READ_STREAMED        2u
-#define REQUEST_PIPELINED    1u
-#define REQUEST_ASKS         2u
-#define REQUEST_WANTS_NEXT   4u
-#define REQUEST_LARGE        8u
-#define REQUEST_EARLY        16u
-#define RANGE_ONCE           1u
-#define RANGE_ASKS           2u
-#define RANGE_BATCHES        4u
-#define RANGE_LARGE          8u
-#define STATUS_DURABLE       1u
-#define STATUS_BOOTSTRAPPED  2u
-#define STATUS_ACCEPTS       4u
-#define STATUS_DEGRADED      8u
-#define STATUS_SLOWED        16u
-#define STATUS_FAULTY        32u
-#define STATUS_POSIX         64u
-#define STATUS_HAS_THRESHOLD 128u /* All bits of `flags` are in use. */
-#define STATUS_UNREPAIRED    1u   /* From here on in `more`. */
-#define STATUS_FULL          2u
-#define STATUS_DIVERGED      4u
-#define MEMBERS_BOOTSTRAPPED 1u
-#define MEMBERS_COMMITTED    2u
-#define MEMBERS_EMPTY        4u
-#define MEMBERS_HAS_IPV6     8u
-#define RECORD_ALIGN         8u
-#define ANY_OFFSET           UINT64_MAX /* In a request without a condition. */
+constexpr uint32_t ACK_MATCHED = 1;
+constexpr uint32_t ACK_BOOTSTRAPPED = 2;
+constexpr uint32_t ACK_MISSING = 4;
+constexpr uint32_t ACK_CLOCK = 8;
+constexpr uint32_t ACK_WANTS_COMMITS = 16;
+constexpr uint32_t ACK_ECHO = 32;
+constexpr uint32_t READ_LINEARIZABLE = 1;
+constexpr uint32_t READ_WAITS = 2;
+constexpr uint32_t READ_BY_TIME = 4;
+constexpr uint32_t READ_PARTIAL = 1;
+constexpr uint32_t READ_STREAMED = 2;
+constexpr uint32_t REQUEST_PIPELINED = 1;
+constexpr uint32_t REQUEST_ASKS = 2;
+constexpr uint32_t REQUEST_WANTS_NEXT = 4;
+constexpr uint32_t REQUEST_LARGE = 8;
+constexpr uint32_t REQUEST_EARLY = 16;
+constexpr uint32_t RANGE_ONCE = 1;
+constexpr uint32_t RANGE_ASKS = 2;
+constexpr uint32_t RANGE_BATCHES = 4;
+constexpr uint32_t RANGE_LARGE = 8;
+constexpr uint32_t STATUS_DURABLE = 1;
+constexpr uint32_t STATUS_BOOTSTRAPPED = 2;
+constexpr uint32_t STATUS_ACCEPTS = 4;
+constexpr uint32_t STATUS_DEGRADED = 8;
+constexpr uint32_t STATUS_SLOWED = 16;
+constexpr uint32_t STATUS_FAULTY = 32;
+constexpr uint32_t STATUS_POSIX = 64;
+constexpr uint32_t STATUS_HAS_THRESHOLD = 128; /* All bits of `flags` are in use. */
+constexpr uint32_t STATUS_UNREPAIRED = 1;      /* From here on in `more`. */
+constexpr uint32_t STATUS_FULL = 2;
+constexpr uint32_t STATUS_DIVERGED = 4;
+constexpr uint32_t MEMBERS_BOOTSTRAPPED = 1;
+constexpr uint32_t MEMBERS_COMMITTED = 2;
+constexpr uint32_t MEMBERS_EMPTY = 4;
+constexpr uint32_t MEMBERS_HAS_IPV6 = 8;
+constexpr uint32_t RECORD_ALIGN = 8;
+constexpr uint64_t ANY_OFFSET = UINT64_MAX; /* In a request without a condition. */
 
 struct header_layout {
     uint32_t magic;

@@ -5,7 +5,8 @@
 #include "engine/base/limits.h"
 #include "engine/base/min_max.h"
 
-#define STEP_BYTES 8u /* Payloads are multiples of it, so a finer search gains nothing. */
+/* Payloads are multiples of it, so a finer search gains nothing. */
+constexpr uint32_t STEP_BYTES = 8;
 
 void path_size_begin(struct path_size *size, uint32_t frame_bytes, uint64_t first_probe_ns)
 {

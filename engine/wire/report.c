@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define DATE_BYTES 40u
+constexpr uint32_t DATE_BYTES = 40;
 
 #define ROW(layer, name, kind, ...) {#layer "." #name, REPORT_TYPE_##kind, .help = __VA_ARGS__},
 #define WORD_ROW(name, kind, ...)   {#name, REPORT_TYPE_##kind, .help = __VA_ARGS__},

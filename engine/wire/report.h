@@ -54,14 +54,15 @@ extern const struct report_row report_rows[REPORT_ITEMS];
 enum report_item report_item_named(const char *name);
 
 /* The lists that a STATS can name beside the histograms. The item `lists` announces them. */
-#define STATS_LIST_MAIN      0u
-#define STATS_LIST_EXTRA     128u /* The counters for which the main list has no room. */
-#define STATS_LIST_KEYS      129u /* For each key the fact `key.N`: "NAME ROLE TIME". */
-#define STATS_LIST_FOLLOWERS 130u /* The fact `followers`, and the facts `follower.N.NAME`. */
-#define STATS_LIST_RARE      131u /* RARE_FACTS */
+constexpr uint32_t STATS_LIST_MAIN = 0;
+constexpr uint32_t STATS_LIST_EXTRA = 128; /* The counters for which the main list has no room. */
+constexpr uint32_t STATS_LIST_KEYS = 129;  /* For each key the fact `key.N`: "NAME ROLE TIME". */
+/* The fact `followers`, and the facts `follower.N.NAME`. */
+constexpr uint32_t STATS_LIST_FOLLOWERS = 130;
+constexpr uint32_t STATS_LIST_RARE = 131; /* RARE_FACTS */
 
-#define REPORT_KEY_PREFIX  "key."
-#define REPORT_KEY_UNIT_NS 1000000u /* Of that time. */
+#define REPORT_KEY_PREFIX "key."
+constexpr uint32_t REPORT_KEY_UNIT_NS = 1'000'000; /* Of that time. */
 
 static inline uint64_t report_list_bit(uint32_t list)
 {
@@ -80,8 +81,8 @@ const struct report_row *report_follower_row(const char *name, uint8_t *node);
 
 /* ---- A report. ---- */
 
-#define REPORT_TEXTS_MAX 20u
-#define REPORT_NONE      "none" /* A text that does not apply, or is unknown. */
+constexpr uint32_t REPORT_TEXTS_MAX = 20;
+#define REPORT_NONE "none" /* A text that does not apply, or is unknown. */
 
 enum report_state { REPORT_NOT_RECEIVED, REPORT_ABSENT, REPORT_PRESENT };
 
@@ -141,10 +142,10 @@ void report_set_elsewhere(struct report *report, uint8_t peer, struct nic_addres
 
 /* ---- The decoder. ---- */
 
-#define REPORT_KEY_BYTES      (KEY_NAME_MAX + sizeof "#256")
-#define REPORT_NAME_BYTES     (sizeof REPORT_KEY_PREFIX + REPORT_KEY_BYTES)
-#define REPORT_ROLE_BYTES     16u
-#define REPORT_LIST_ITEMS_MAX (3u * STATS_ITEMS_MAX)
+#define REPORT_KEY_BYTES (KEY_NAME_MAX + sizeof "#256")
+constexpr uint64_t REPORT_NAME_BYTES = sizeof REPORT_KEY_PREFIX + REPORT_KEY_BYTES;
+constexpr uint32_t REPORT_ROLE_BYTES = 16;
+constexpr uint32_t REPORT_LIST_ITEMS_MAX = 3u * STATS_ITEMS_MAX;
 
 struct report_list_item {
     char name[REPORT_NAME_BYTES];

@@ -10,10 +10,10 @@
 
 #include <stddef.h>
 
-#define WIRE_KEY_ID_BYTES    16u
-#define WIRE_INSTANCE_BYTES  6u
-#define WIRE_EPHEMERAL_BYTES 32u
-#define WIRE_TAG_OFFSET      offsetof(struct header_layout, tag)
+constexpr uint32_t WIRE_KEY_ID_BYTES = 16;
+constexpr uint32_t WIRE_INSTANCE_BYTES = 6;
+constexpr uint32_t WIRE_EPHEMERAL_BYTES = 32;
+constexpr uint64_t WIRE_TAG_OFFSET = offsetof(struct header_layout, tag);
 
 /* These numbers are free in enum wire_kind. */
 enum wire_seal_kind : uint8_t { WIRE_HELLO = 16, WIRE_WELCOME, WIRE_REFUSED };

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define ITEM_ALIGN 8u
+constexpr uint32_t ITEM_ALIGN = 8;
 
 static_assert(sizeof(struct item_layout) == 16, "no padding");
 static_assert(STATS_NAME_MAX <= UINT8_MAX, "a name's length is one byte");

@@ -10,13 +10,13 @@
 #include "engine/wire/wire.h"
 
 /* The numbers of the histograms that monitoring reads. */
-#define STATS_LATENCY_COMMIT     7u
-#define STATS_LATENCY_DISK_WRITE 8u
-#define STATS_LATENCY_ITERATION  9u
+constexpr uint32_t STATS_LATENCY_COMMIT = 7;
+constexpr uint32_t STATS_LATENCY_DISK_WRITE = 8;
+constexpr uint32_t STATS_LATENCY_ITERATION = 9;
 
 /* The items: the fact `name`, the counter `sum_ns`, then the counter `below.NS` of each bucket. */
-#define STATS_LATENCY_FIRST_BUCKET 2u
-#define STATS_LATENCY_ITEMS        (STATS_LATENCY_FIRST_BUCKET + LATENCY_BUCKETS)
+constexpr uint32_t STATS_LATENCY_FIRST_BUCKET = 2;
+constexpr uint32_t STATS_LATENCY_ITEMS = STATS_LATENCY_FIRST_BUCKET + LATENCY_BUCKETS;
 
 static_assert(STATS_LATENCY_ITEMS <= STATS_ITEMS_MAX, "a histogram is one list");
 

@@ -8,11 +8,11 @@
 #include <stddef.h>
 #include <string.h>
 
-#define CRC_AT             offsetof(struct head_layout, header.crc)
-#define ENTRY_OFFSET_AT    offsetof(struct head_layout, entry.offset)
-#define ENTRY_HEAD_BYTES   (WIRE_HEADER_BYTES + sizeof(struct entry_layout))
-#define REQUEST_OFFSET_AT  offsetof(struct head_layout, request.offset)
-#define REQUEST_HEAD_BYTES (WIRE_HEADER_BYTES + sizeof(struct request_layout))
+constexpr uint64_t CRC_AT = offsetof(struct head_layout, header.crc);
+constexpr uint64_t ENTRY_OFFSET_AT = offsetof(struct head_layout, entry.offset);
+constexpr uint64_t ENTRY_HEAD_BYTES = WIRE_HEADER_BYTES + sizeof(struct entry_layout);
+constexpr uint64_t REQUEST_OFFSET_AT = offsetof(struct head_layout, request.offset);
+constexpr uint64_t REQUEST_HEAD_BYTES = WIRE_HEADER_BYTES + sizeof(struct request_layout);
 
 uint32_t successors_max(const struct wire_frame *frame)
 {

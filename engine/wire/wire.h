@@ -25,14 +25,14 @@
 
 #include <stdint.h>
 
-#define WIRE_MAGIC        0x464f4854u /* "THOF" */
-#define WIRE_VERSION      1u
-#define WIRE_HEADER_BYTES 88u
+constexpr uint32_t WIRE_MAGIC = 0x464f4854; /* "THOF" */
+constexpr uint32_t WIRE_VERSION = 1;
+constexpr uint32_t WIRE_HEADER_BYTES = 88;
 /* Of an APPEND's commit index, which a rolled-back node keeps on disk. */
-#define WIRE_COMMIT_LIMIT    (1ull << 62)
-#define WIRE_TAG_BYTES       16u
-#define WIRE_FIXED_BYTES_MAX 104u
-#define WIRE_HEAD_BYTES_MAX  (WIRE_HEADER_BYTES + WIRE_FIXED_BYTES_MAX)
+constexpr uint64_t WIRE_COMMIT_LIMIT = 1ull << 62;
+constexpr uint32_t WIRE_TAG_BYTES = 16;
+constexpr uint32_t WIRE_FIXED_BYTES_MAX = 104;
+constexpr uint32_t WIRE_HEAD_BYTES_MAX = WIRE_HEADER_BYTES + WIRE_FIXED_BYTES_MAX;
 
 enum wire_kind : uint8_t {
     WIRE_PRE_VOTE = 1,
@@ -117,9 +117,9 @@ struct wire_entry {
 
 /* The token of an ENTRY has the number of the frame, or of the first one of its run, above these
  * flags. */
-#define WIRE_TOKEN_ASKS         1u /* The leader wants an ACK at once. */
-#define WIRE_TOKEN_PARTIAL      2u /* A poll: its entry has not been sent whole. */
-#define WIRE_TOKEN_NUMBER_SHIFT 2u
+constexpr uint32_t WIRE_TOKEN_ASKS = 1;    /* The leader wants an ACK at once. */
+constexpr uint32_t WIRE_TOKEN_PARTIAL = 2; /* A poll: its entry has not been sent whole. */
+constexpr uint32_t WIRE_TOKEN_NUMBER_SHIFT = 2;
 
 /* Adjacent entries that miss the same fragments. The payload of an ACK is a list of these. */
 struct wire_gap {
@@ -171,7 +171,7 @@ struct wire_repair_request {
 
 /* A request with this bit in its token only asks whether the receiver has the same entry. The low
  * half of the token is the CRC of the entry's header. */
-#define WIRE_COMPARISON_TOKEN (1ull << 63)
+constexpr uint64_t WIRE_COMPARISON_TOKEN = 1ull << 63;
 
 static inline bool wire_is_comparison(const struct wire_header *header)
 {
@@ -440,7 +440,8 @@ struct wire_item {
 struct wire_sessions {
     uint64_t after; /* List only higher ids. */
 };
-#define WIRE_SESSIONS_NONE (UINT64_MAX >> 1) /* Above all ids, so the reply lists no session. */
+/* Above all ids, so the reply lists no session. */
+constexpr uint64_t WIRE_SESSIONS_NONE = UINT64_MAX >> 1;
 
 /* SESSIONS_REPLY: the payload is `count` times struct wire_session. */
 struct wire_sessions_reply {
@@ -464,7 +465,8 @@ struct wire_session {
 };
 static_assert(sizeof(struct wire_session) == 72, "no padding");
 
-#define WIRE_SESSIONS_FIXED_BYTES 16u /* The size of the fixed part of a SESSIONS_REPLY. */
+/* The size of the fixed part of a SESSIONS_REPLY. */
+constexpr uint32_t WIRE_SESSIONS_FIXED_BYTES = 16;
 /* How many fit a frame that every path carries. */
 #define WIRE_SESSIONS_MAX                                                                          \
     ((FRAME_BYTES_USUAL - WIRE_HEADER_BYTES - WIRE_SESSIONS_FIXED_BYTES) /                         \

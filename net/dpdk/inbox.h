@@ -12,7 +12,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#define INBOX_ALIGN 64u
+constexpr uint32_t INBOX_ALIGN = 64;
 
 struct inbox_slot {
     _Atomic uint32_t sequence; /* Its position while it is free, and one more while it is filled. */

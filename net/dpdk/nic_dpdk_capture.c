@@ -28,12 +28,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#define CACHE_LINE        64u
-#define POOL_OBJECT_EXTRA 256u /* Pool header, mbuf and padding. */
-#define WRITE_BURST       32u
-#define STATISTICS_BYTES  512u           /* For the statistics block at the end of the file. */
-#define SOCKET_PORT       "net_ring_udp" /* As rte_eth_from_rings("udp") names it. */
-#define NAP_NS            1000000
+constexpr uint32_t CACHE_LINE = 64;
+constexpr uint32_t POOL_OBJECT_EXTRA = 256; /* Pool header, mbuf and padding. */
+constexpr uint32_t WRITE_BURST = 32;
+constexpr uint32_t STATISTICS_BYTES = 512; /* For the statistics block at the end of the file. */
+#define SOCKET_PORT "net_ring_udp"         /* As rte_eth_from_rings("udp") names it. */
+constexpr int NAP_NS = 1'000'000;
 
 static_assert((int)PCAPNG_UNKNOWN == (int)RTE_PCAPNG_DIRECTION_UNKNOWN &&
                   (int)PCAPNG_IN == (int)RTE_PCAPNG_DIRECTION_IN &&

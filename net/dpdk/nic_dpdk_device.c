@@ -19,8 +19,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define GVE_MTU_MAX   4080u      /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
-#define CLOSE_WAIT_NS NS_PER_SEC /* For the other end of a link. */
+constexpr uint32_t GVE_MTU_MAX = 4080; /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
+constexpr uint64_t CLOSE_WAIT_NS = NS_PER_SEC; /* For the other end of a link. */
 
 /* A device while it starts. */
 struct start {

@@ -14,8 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NAME_BYTES 64u
-#define FILES_MAX  4096u
+constexpr uint32_t NAME_BYTES = 64;
+constexpr uint32_t FILES_MAX = 4096;
 
 /* "net_virtio_user0,path=/tmp/v" becomes "net_virtio_user". */
 static void driver_name(const char *device, char name[NAME_BYTES])

@@ -21,11 +21,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#define ARGUMENTS_MAX        64
-#define CHOSEN_ARGUMENTS_MAX 13
-#define LINE_BYTES           256u
-#define OUTPUT_BYTES         4096
-#define EAL_OVERHEAD_BYTES   (16u << 20) /* For EAL itself and for a port. */
+constexpr int ARGUMENTS_MAX = 64;
+constexpr int CHOSEN_ARGUMENTS_MAX = 13;
+constexpr uint32_t LINE_BYTES = 256;
+constexpr int OUTPUT_BYTES = 4096;
+constexpr uint32_t EAL_OVERHEAD_BYTES = 16u << 20; /* For EAL itself and for a port. */
 
 enum eal_state { EAL_NEVER, EAL_RUNNING, EAL_FAILED, EAL_STOPPED };
 

@@ -10,8 +10,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define TO_ALL UINT32_MAX
-#define TO_ANY (UINT32_MAX - 1)
+constexpr uint32_t TO_ALL = UINT32_MAX;
+constexpr uint32_t TO_ANY = UINT32_MAX - 1;
 
 static_assert(PORT_QUEUES_MAX <= 64, "a set of queues fits into 64 bits");
 

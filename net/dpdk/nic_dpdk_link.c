@@ -14,8 +14,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define HANDSHAKE_NAP_NS 1000000u
-#define MEMORY_FILES_MAX 8u /* In the table that vhost-user passes to the other end. */
+constexpr uint32_t HANDSHAKE_NAP_NS = 1'000'000;
+constexpr uint32_t MEMORY_FILES_MAX = 8; /* In the table that vhost-user passes to the other end. */
 
 static bool is_patient(const struct link_wait *wait, uint64_t begin_ns)
 {

@@ -23,11 +23,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define CACHE_LINE     64u
-#define POOL_OVERHEAD  (4u << 20)
-#define NAP_NS         1000000u
-#define RESOLVE_NS     5000000u
-#define IPV4_UDP_BYTES (IPV4_BYTES + UDP_BYTES)
+constexpr uint32_t CACHE_LINE = 64;
+constexpr uint32_t POOL_OVERHEAD = 4u << 20;
+constexpr uint32_t NAP_NS = 1'000'000;
+constexpr uint32_t RESOLVE_NS = 5'000'000;
+constexpr uint32_t IPV4_UDP_BYTES = IPV4_BYTES + UDP_BYTES;
 
 /* ---- Sizes ---- */
 

@@ -14,21 +14,22 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define CACHE_MAX          256u
-#define OBJECT_EXTRA       128u /* Pool header and padding. */
-#define NIC_BUFFER_UNIT    2048u
-#define NIC_BUFFER_EXTRA   28u   /* Drivers count a CRC, two VLAN tags and virtio's header. */
-#define PACKET_BUFFERS     1023u /* af_packet and memif copy packets at once. */
-#define VHOST_BUFFERS      3071u /* The end that connects has two rings of them. */
-#define PACKET_FRAME_EXTRA 128u  /* The kernel's packet header, and padding. */
+constexpr uint32_t CACHE_MAX = 256;
+constexpr uint32_t OBJECT_EXTRA = 128; /* Pool header and padding. */
+constexpr uint32_t NIC_BUFFER_UNIT = 2048;
+/* Drivers count a CRC, two VLAN tags and virtio's header. */
+constexpr uint32_t NIC_BUFFER_EXTRA = 28;
+constexpr uint32_t PACKET_BUFFERS = 1023;    /* af_packet and memif copy packets at once. */
+constexpr uint32_t VHOST_BUFFERS = 3071;     /* The end that connects has two rings of them. */
+constexpr uint32_t PACKET_FRAME_EXTRA = 128; /* The kernel's packet header, and padding. */
 
 /* In zero-copy mode the kernel discards a buffer that crosses a page. So each object of the pool,
  * with its header, fills one aligned page. */
-#define XDP_OBJECT_BYTES 4096u
+constexpr uint32_t XDP_OBJECT_BYTES = 4096;
 #define XDP_ROOM                                                                                   \
     (XDP_OBJECT_BYTES - (uint32_t)sizeof(struct rte_mbuf) -                                        \
      (uint32_t)RTE_ALIGN_CEIL(sizeof(struct rte_mempool_objhdr), RTE_MEMPOOL_ALIGN))
-#define XDP_HEADROOM 256u /* The kernel reserves it before each packet. */
+constexpr uint32_t XDP_HEADROOM = 256; /* The kernel reserves it before each packet. */
 
 uint32_t pool_packet_frame_bytes(uint32_t mtu)
 {

@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <time.h>
 
-#define NS_A_SECOND 1000000000ull
+constexpr uint64_t NS_A_SECOND = 1'000'000'000;
 
 static struct nic_queue *to_queue(struct nic *nic)
 {

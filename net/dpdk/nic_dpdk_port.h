@@ -18,8 +18,8 @@
 #include "net/spec.h"
 
 /* A port for clients also has these UDP ports. They belong to its queues in turn. */
-#define NIC_EPHEMERAL_FIRST 32768u
-#define NIC_EPHEMERAL_COUNT 32768u
+constexpr uint32_t NIC_EPHEMERAL_FIRST = 32768;
+constexpr uint32_t NIC_EPHEMERAL_COUNT = 32768;
 
 struct nic_queue_config {
     uint16_t udp_port;

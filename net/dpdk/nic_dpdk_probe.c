@@ -10,8 +10,8 @@
 #include <rte_bus_vdev.h>
 #include <unistd.h>
 
-#define VHOST_RING_SLOTS 1024u /* As memif has by default. */
-#define ARGUMENT_BYTES   256u
+constexpr uint32_t VHOST_RING_SLOTS = 1024; /* As memif has by default. */
+constexpr uint32_t ARGUMENT_BYTES = 256;
 
 struct probe {
     const struct nic_port *port;

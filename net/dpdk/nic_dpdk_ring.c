@@ -26,16 +26,17 @@
 #include <string.h>
 
 /* The payload begins on a cache line, after 42 bytes of headers. */
-#define PAYLOAD_OFFSET 192u
-#define DATA_OFFSET    (PAYLOAD_OFFSET - HEADERS_BYTES)
+constexpr uint32_t PAYLOAD_OFFSET = 192;
+constexpr uint32_t DATA_OFFSET = PAYLOAD_OFFSET - HEADERS_BYTES;
 static_assert(DATA_OFFSET >= RTE_PKTMBUF_HEADROOM, "a driver's headroom stays free");
 
-#define CACHE_LINE        64u
-#define POOL_CACHE_MAX    128u
-#define POOL_OBJECT_EXTRA 384u /* Pool header, mbuf and padding. */
-#define RING_DESCRIPTORS  512u /* A value that DPDK asks for: net_ring has no descriptors. */
-#define NAME_BYTES        24u
-#define RING_BUFFERS_MIN  64u
+constexpr uint32_t CACHE_LINE = 64;
+constexpr uint32_t POOL_CACHE_MAX = 128;
+constexpr uint32_t POOL_OBJECT_EXTRA = 384; /* Pool header, mbuf and padding. */
+/* A value that DPDK asks for: net_ring has no descriptors. */
+constexpr uint32_t RING_DESCRIPTORS = 512;
+constexpr uint32_t NAME_BYTES = 24;
+constexpr uint32_t RING_BUFFERS_MIN = 64;
 
 struct tx_batch {
     uint32_t count;

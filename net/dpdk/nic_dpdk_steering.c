@@ -14,12 +14,12 @@
 #include <rte_flow.h>
 #include <string.h>
 
-#define HASH_INPUT_BITS 96u
-#define HASH_BITS       32u
-#define UDP_PORT_BITS   16u
-#define SLOT_BITS_MAX   6u    /* The ports of 64 groups differ in their bits 2 to 7. */
-#define TABLE_SLOTS_MAX 2048u /* Of ice. */
-#define VLAN_ID_MASK    0x0fffu
+constexpr uint32_t HASH_INPUT_BITS = 96;
+constexpr uint32_t HASH_BITS = 32;
+constexpr uint32_t UDP_PORT_BITS = 16;
+constexpr uint32_t SLOT_BITS_MAX = 6;      /* The ports of 64 groups differ in their bits 2 to 7. */
+constexpr uint32_t TABLE_SLOTS_MAX = 2048; /* Of ice. */
+constexpr uint32_t VLAN_ID_MASK = 0x0fff;
 
 static bool is_driver(const struct rte_eth_dev_info *info, const char *name)
 {

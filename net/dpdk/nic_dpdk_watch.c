@@ -14,8 +14,9 @@
 #include <string.h>
 #include <time.h>
 
-#define THOROUGH_CHECKS 10u /* One in this many checks reads addresses and queues for af_xdp. */
-#define DEFAULT_TIMERS  0u  /* The list to which rte_timer_reset() adds. */
+/* One in this many checks reads addresses and queues for af_xdp. */
+constexpr uint32_t THOROUGH_CHECKS = 10;
+constexpr uint32_t DEFAULT_TIMERS = 0; /* The list to which rte_timer_reset() adds. */
 
 /* After each of these the port works only when it is opened again. */
 static const enum rte_eth_event_type fatal_events[] = {
@@ -23,7 +24,7 @@ static const enum rte_eth_event_type fatal_events[] = {
     RTE_ETH_EVENT_INTR_RMV,
     RTE_ETH_EVENT_RECOVERY_FAILED,
 };
-#define FATAL_EVENTS (sizeof fatal_events / sizeof fatal_events[0])
+constexpr uint64_t FATAL_EVENTS = sizeof fatal_events / sizeof fatal_events[0];
 
 static int on_event(uint16_t port_id, enum rte_eth_event_type event, void *context, void *unused)
 {

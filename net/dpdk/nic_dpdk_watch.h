@@ -15,7 +15,7 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 
-#define QUEUE_ERRORS_MAX 6u
+constexpr uint32_t QUEUE_ERRORS_MAX = 6;
 
 /* What the thread shares with the poll loop of one queue. */
 struct queue_watch {

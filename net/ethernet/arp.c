@@ -4,15 +4,15 @@
 #include "net/bytes.h"
 
 /* Offsets within the packet. */
-#define OFFSET_HARDWARE   14u
-#define OFFSET_PROTOCOL   16u
-#define OFFSET_LENGTHS    18u
-#define OFFSET_OPERATION  20u
-#define OFFSET_SENDER_MAC 22u
-#define OFFSET_TARGET_MAC 32u
-#define ARP_END           42u
-#define HARDWARE_ETHERNET 1u
-#define LENGTHS           0x0604u /* Bytes of a MAC address, bytes of an IPv4 address. */
+constexpr uint32_t OFFSET_HARDWARE = 14;
+constexpr uint32_t OFFSET_PROTOCOL = 16;
+constexpr uint32_t OFFSET_LENGTHS = 18;
+constexpr uint32_t OFFSET_OPERATION = 20;
+constexpr uint32_t OFFSET_SENDER_MAC = 22;
+constexpr uint32_t OFFSET_TARGET_MAC = 32;
+constexpr uint32_t ARP_END = 42;
+constexpr uint32_t HARDWARE_ETHERNET = 1;
+constexpr uint32_t LENGTHS = 0x0604; /* Bytes of a MAC address, bytes of an IPv4 address. */
 
 static_assert(ARP_END <= ETHERNET_PACKET_MIN, "the shortest packet can hold it");
 

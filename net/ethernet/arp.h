@@ -7,11 +7,11 @@
 
 #include "net/ethernet/headers.h"
 
-#define ARP_REQUEST 1u
-#define ARP_REPLY   2u
+constexpr uint32_t ARP_REQUEST = 1;
+constexpr uint32_t ARP_REPLY = 2;
 
-#define OFFSET_ARP_SENDER_IPV4 28u
-#define OFFSET_ARP_TARGET_IPV4 38u
+constexpr uint32_t OFFSET_ARP_SENDER_IPV4 = 28;
+constexpr uint32_t OFFSET_ARP_TARGET_IPV4 = 38;
 
 struct arp_packet {
     bool is_request;

@@ -19,7 +19,7 @@ struct endpoint_answers {
     uint32_t count;
 };
 
-#define ENDPOINT_BY_ROUTES UINT32_MAX
+constexpr uint32_t ENDPOINT_BY_ROUTES = UINT32_MAX;
 
 /* The router for destinations outside of the own subnet. */
 struct endpoint_gateway {

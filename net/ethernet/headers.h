@@ -13,43 +13,46 @@
 
 #include <string.h>
 
-#define HEADERS_BYTES      42u
-#define HEADERS_IPV6_BYTES 62u
-#define ETHERNET_BYTES     14u
-#define IPV4_BYTES         20u
-#define UDP_BYTES          8u
-#define MAC_BYTES          6u
-#define VLAN_TAG_BYTES     4u /* Between the MAC addresses and the ethertype, if there is one. */
+constexpr uint32_t HEADERS_BYTES = 42;
+constexpr uint32_t HEADERS_IPV6_BYTES = 62;
+constexpr uint32_t ETHERNET_BYTES = 14;
+constexpr uint32_t IPV4_BYTES = 20;
+constexpr uint32_t UDP_BYTES = 8;
+constexpr uint32_t MAC_BYTES = 6;
+/* Between the MAC addresses and the ethertype, if there is one. */
+constexpr uint32_t VLAN_TAG_BYTES = 4;
 
 /* Offsets within a packet. */
-#define OFFSET_ETHERTYPE     12u
-#define OFFSET_IPV4          14u
-#define OFFSET_IPV4_BYTES    16u
-#define OFFSET_IPV4_ID       18u
-#define OFFSET_IPV4_FLAGS    20u
-#define OFFSET_IPV4_TTL      22u
-#define OFFSET_IPV4_PROTOCOL 23u
-#define OFFSET_IPV4_CHECKSUM 24u
-#define OFFSET_IPV4_FROM     26u
-#define OFFSET_IPV4_TO       30u
-#define OFFSET_UDP_FROM      34u
-#define OFFSET_UDP_TO        36u
-#define OFFSET_UDP_BYTES     38u
-#define OFFSET_UDP_CHECKSUM  40u
+constexpr uint32_t OFFSET_ETHERTYPE = 12;
+constexpr uint32_t OFFSET_IPV4 = 14;
+constexpr uint32_t OFFSET_IPV4_BYTES = 16;
+constexpr uint32_t OFFSET_IPV4_ID = 18;
+constexpr uint32_t OFFSET_IPV4_FLAGS = 20;
+constexpr uint32_t OFFSET_IPV4_TTL = 22;
+constexpr uint32_t OFFSET_IPV4_PROTOCOL = 23;
+constexpr uint32_t OFFSET_IPV4_CHECKSUM = 24;
+constexpr uint32_t OFFSET_IPV4_FROM = 26;
+constexpr uint32_t OFFSET_IPV4_TO = 30;
+constexpr uint32_t OFFSET_UDP_FROM = 34;
+constexpr uint32_t OFFSET_UDP_TO = 36;
+constexpr uint32_t OFFSET_UDP_BYTES = 38;
+constexpr uint32_t OFFSET_UDP_CHECKSUM = 40;
 
-#define ETHERTYPE_IPV4       0x0800u
-#define ETHERTYPE_ARP        0x0806u
-#define ETHERTYPE_VLAN       0x8100u
-#define VLAN_ID_MASK         0xfffu  /* The other bits of a tag are its priority. */
-#define IPV4_VERSION_AND_IHL 0x45u   /* Version 4, and a header of five words: no options. */
-#define IPV4_FRAGMENT_MASK   0x3fffu /* The more-fragments flag and the fragment offset. */
-#define IPV4_FLAG_DF         0x4000u
-#define IPV4_TTL             64u
-#define PROTOCOL_ICMP        1u
-#define PROTOCOL_UDP         17u
+constexpr uint32_t ETHERTYPE_IPV4 = 0x0800;
+constexpr uint32_t ETHERTYPE_ARP = 0x0806;
+constexpr uint32_t ETHERTYPE_VLAN = 0x8100;
+constexpr uint32_t VLAN_ID_MASK = 0xfff; /* The other bits of a tag are its priority. */
+/* Version 4, and a header of five words: no options. */
+constexpr uint32_t IPV4_VERSION_AND_IHL = 0x45;
+/* The more-fragments flag and the fragment offset. */
+constexpr uint32_t IPV4_FRAGMENT_MASK = 0x3fff;
+constexpr uint32_t IPV4_FLAG_DF = 0x4000;
+constexpr uint32_t IPV4_TTL = 64;
+constexpr uint32_t PROTOCOL_ICMP = 1;
+constexpr uint32_t PROTOCOL_UDP = 17;
 
 /* The shortest Ethernet packet, without its frame check sequence. */
-#define ETHERNET_PACKET_MIN 60u
+constexpr uint32_t ETHERNET_PACKET_MIN = 60;
 
 struct mac {
     uint8_t bytes[MAC_BYTES];

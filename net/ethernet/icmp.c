@@ -3,11 +3,11 @@
 
 #include "net/bytes.h"
 
-#define OFFSET_ICMP       34u
-#define CHECKSUM_AT       2u /* Within the ICMP message. */
-#define ICMP_HEADER_BYTES 8u
-#define ECHO_REQUEST      0x0800u /* Type 8, code 0. */
-#define ECHO_REPLY        0x0000u
+constexpr uint32_t OFFSET_ICMP = 34;
+constexpr uint32_t CHECKSUM_AT = 2; /* Within the ICMP message. */
+constexpr uint32_t ICMP_HEADER_BYTES = 8;
+constexpr uint32_t ECHO_REQUEST = 0x0800; /* Type 8, code 0. */
+constexpr uint32_t ECHO_REPLY = 0x0000;
 
 uint32_t icmp_build_reply(uint8_t *packet, uint32_t ipv4_bytes, const struct headers_end *self)
 {

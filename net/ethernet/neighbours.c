@@ -1,7 +1,7 @@
 /* neighbours.c: see neighbours.h. */
 #include "net/ethernet/neighbours.h"
 
-#define NEIGHBOUR_SETS (NEIGHBOURS_MAX / NEIGHBOUR_WAYS)
+constexpr uint32_t NEIGHBOUR_SETS = NEIGHBOURS_MAX / NEIGHBOUR_WAYS;
 
 static_assert(NEIGHBOURS_MAX % NEIGHBOUR_WAYS == 0, "all sets are full size");
 static_assert((NEIGHBOUR_SETS & (NEIGHBOUR_SETS - 1)) == 0, "a mask selects the set");

@@ -9,8 +9,8 @@
 
 #include <stdint.h>
 
-#define CAPTURE_PATH_BYTES 1024u
-#define CAPTURE_FORM       "FILE[,size=64MiB][,snap=BYTES], the file's name without a comma"
+constexpr uint32_t CAPTURE_PATH_BYTES = 1024;
+#define CAPTURE_FORM "FILE[,size=64MiB][,snap=BYTES], the file's name without a comma"
 
 struct capture_file {
     char path[CAPTURE_PATH_BYTES];

@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define TEXT_BYTES 32u
+constexpr uint32_t TEXT_BYTES = 32;
 
 static bool is_socket_in(int fd, int domain)
 {

@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-#define DRIVER_FDS_MAX (1u << 20) /* The kernel's default limit, fs.nr_open. */
+constexpr uint32_t DRIVER_FDS_MAX = 1u << 20; /* The kernel's default limit, fs.nr_open. */
 
 /* The descriptors of this process that were sockets of one domain, such as AF_XDP. */
 struct driver_sockets {

@@ -16,7 +16,7 @@
 #include <sys/socket.h>
 
 /* A jump to the end of the section, until finish() knows its distance. */
-#define TO_DROP UINT8_MAX
+constexpr int TO_DROP = UINT8_MAX;
 
 static void emit(struct filter *filter, struct sock_filter instruction)
 {

@@ -11,9 +11,10 @@
 
 #include <linux/filter.h>
 
-#define FILTER_PORT_CODE  (6u + 2u * NIC_ACCEPT_WORDS) /* For each UDP port. */
-#define FILTER_FIELDS_MAX (2u + NIC_ACCEPT_WORDS)
-#define FILTER_CODE_MAX   (16u + 2u * FILTER_FIELDS_MAX + PORT_QUEUES_MAX * FILTER_PORT_CODE)
+constexpr uint32_t FILTER_PORT_CODE = 6u + 2u * NIC_ACCEPT_WORDS; /* For each UDP port. */
+constexpr uint32_t FILTER_FIELDS_MAX = 2u + NIC_ACCEPT_WORDS;
+constexpr uint32_t FILTER_CODE_MAX =
+    16u + 2u * FILTER_FIELDS_MAX + PORT_QUEUES_MAX * FILTER_PORT_CODE;
 
 struct filter {
     struct sock_filter code[FILTER_CODE_MAX];

@@ -11,8 +11,8 @@
 #include "net/kernel/netlink.h"
 #include "net/spec.h"
 
-#define INTERFACE_ADDRESS_BYTES 16u
-#define INTERFACE_TEXT_BYTES    32u
+constexpr uint32_t INTERFACE_ADDRESS_BYTES = 16;
+constexpr uint32_t INTERFACE_TEXT_BYTES = 32;
 
 struct ifreq;
 
@@ -87,7 +87,7 @@ enum interface_requirement {
     INTERFACE_QUEUES,  /* All packets arrive on the port's queues, or the spec names them. */
     INTERFACE_MTU,     /* See interface_mtu_check(). */
 };
-#define INTERFACE_REQUIREMENTS (INTERFACE_MTU + 1u)
+constexpr uint32_t INTERFACE_REQUIREMENTS = INTERFACE_MTU + 1u;
 
 /* Check one requirement. Returns 0, or -errno with the reason and a remedy in `fault`. */
 MUST_USE int interface_check_requirement(enum interface_requirement requirement,

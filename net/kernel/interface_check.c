@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #define LIST_INTERFACES "thole net ls"
-#define BPF_BIT         39u /* CAP_BPF, which Linux has since 5.8. */
+constexpr uint32_t BPF_BIT = 39; /* CAP_BPF, which Linux has since 5.8. */
 
 struct right {
     uint32_t bit;

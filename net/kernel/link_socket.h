@@ -9,7 +9,7 @@
 #include "net/kernel/driver_socket.h"
 #include "net/spec.h"
 
-#define LINK_PATH_BYTES 108u /* As sun_path in struct sockaddr_un. */
+constexpr uint32_t LINK_PATH_BYTES = 108; /* As sun_path in struct sockaddr_un. */
 
 struct link_end {
     char path[LINK_PATH_BYTES]; /* "": the port has no such socket. */

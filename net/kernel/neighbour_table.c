@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CHUNK_BYTES 4096u
+constexpr uint32_t CHUNK_BYTES = 4096;
 
 static bool arp_is_resolved(void)
 {

@@ -11,15 +11,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#define REQUEST_BYTES   256u /* More than the longest request here. */
-#define REPLY_BYTES     32768u
-#define ATTRIBUTE_TYPES 64u /* More than the highest type that is read here. */
+constexpr uint32_t REQUEST_BYTES = 256; /* More than the longest request here. */
+constexpr uint32_t REPLY_BYTES = 32768;
+constexpr uint32_t ATTRIBUTE_TYPES = 64; /* More than the highest type that is read here. */
 
 /* The generic netlink family "netdev", which Debian 12's headers lack. */
-#define NETDEV_FAMILY            "netdev"
-#define NETDEV_COMMAND_GET       1u
-#define NETDEV_ATTR_INTERFACE    1u
-#define NETDEV_ATTR_XDP_FEATURES 3u
+#define NETDEV_FAMILY "netdev"
+constexpr uint32_t NETDEV_COMMAND_GET = 1;
+constexpr uint32_t NETDEV_ATTR_INTERFACE = 1;
+constexpr uint32_t NETDEV_ATTR_XDP_FEATURES = 3;
 
 static_assert(sizeof(struct netlink_statistics) == offsetof(struct rtnl_link_stats64, multicast),
               "the kernel's statistics begin with these members, in this order");

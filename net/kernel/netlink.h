@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-#define NETLINK_KIND_BYTES 32u
+constexpr uint32_t NETLINK_KIND_BYTES = 32;
 
 struct nlmsghdr;
 

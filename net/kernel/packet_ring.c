@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 
-#define MAP_BYTES (2 * (size_t)PACKET_RING_BYTES)
+constexpr uint64_t MAP_BYTES = 2 * (size_t)PACKET_RING_BYTES;
 
 int packet_ring_open(struct packet_ring *ring, int fd, uint32_t slot_bytes)
 {

@@ -13,7 +13,8 @@
 
 #include <stdint.h>
 
-#define PACKET_RING_BYTES (4u << 20) /* For each direction; others' traffic comes in bursts. */
+/* For each direction; others' traffic comes in bursts. */
+constexpr uint32_t PACKET_RING_BYTES = 4u << 20;
 
 struct packet_ring {
     uint8_t *map; /* The receive ring, then the transmit ring. nullptr: not open. */

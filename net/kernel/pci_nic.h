@@ -7,7 +7,7 @@
 #include "engine/base/fault.h"
 #include "net/spec.h"
 
-#define NO_NUMA_NODE (-1)
+constexpr int NO_NUMA_NODE = -1;
 
 /* Check that the NIC of a `pci` port exists, has a driver that DPDK can use, and carries no
  * traffic of the machine. Returns 0, or -errno with `fault` set. */

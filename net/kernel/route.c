@@ -12,7 +12,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define CHANGES_MAX 64u /* That one call reads. */
+constexpr uint32_t CHANGES_MAX = 64; /* That one call reads. */
 
 struct route_request {
     struct nlmsghdr header;

@@ -13,7 +13,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define COPIES_MAX 256u /* About as many as the socket's buffer holds. */
+constexpr uint32_t COPIES_MAX = 256; /* About as many as the socket's buffer holds. */
 
 /* Returns a descriptor or -errno. */
 static int bound_socket(int type, const struct sockaddr *address, socklen_t bytes)

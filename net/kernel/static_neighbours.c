@@ -9,8 +9,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DATAGRAM_BYTES 8192u /* The kernel fills no more, unless a reader has offered more. */
-#define DATAGRAMS_MAX  512u  /* That one call reads. */
+/* The kernel fills no more, unless a reader has offered more. */
+constexpr uint32_t DATAGRAM_BYTES = 8192;
+constexpr uint32_t DATAGRAMS_MAX = 512; /* That one call reads. */
 
 int static_neighbours_open(struct static_neighbours *statics, uint32_t interface_index)
 {

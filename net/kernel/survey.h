@@ -10,19 +10,19 @@
 #include "net/kernel/interface.h"
 #include "net/kernel/xdp.h"
 
-#define SURVEY_INTERFACES_MAX 256u
-#define SURVEY_ADDRESSES_MAX  16u
-#define SURVEY_ADDRESS_BYTES  52u /* For an IPv6 address and its prefix length. */
+constexpr uint32_t SURVEY_INTERFACES_MAX = 256;
+constexpr uint32_t SURVEY_ADDRESSES_MAX = 16;
+constexpr uint32_t SURVEY_ADDRESS_BYTES = 52; /* For an IPv6 address and its prefix length. */
 
 /* xdp_check() is one requirement more than those of net/kernel/interface.h. */
-#define SURVEY_XDP          INTERFACE_REQUIREMENTS
-#define SURVEY_REQUIREMENTS (SURVEY_XDP + 1u)
+constexpr uint32_t SURVEY_XDP = INTERFACE_REQUIREMENTS;
+constexpr uint32_t SURVEY_REQUIREMENTS = SURVEY_XDP + 1u;
 
 struct survey_offload {
     const char *name;
     bool on;
 };
-#define SURVEY_OFFLOADS 6u
+constexpr uint32_t SURVEY_OFFLOADS = 6;
 
 struct survey_interface {
     struct interface interface; /* Its name, and what interface_read() sets. */

@@ -9,10 +9,11 @@
 
 #include <errno.h>
 
-#define PAGE_MTU_MAX 3498u /* A packet shares 4 KiB with its headroom and the kernel's data. */
-#define GVE_MTU_MAX  2032u
+/* A packet shares 4 KiB with its headroom and the kernel's data. */
+constexpr uint32_t PAGE_MTU_MAX = 3498;
+constexpr uint32_t GVE_MTU_MAX = 2032;
 
-#define LINUX_JOINS_FRAGMENTS 6006u
+constexpr uint32_t LINUX_JOINS_FRAGMENTS = 6006;
 
 static bool has_driver(const struct interface *interface, const char *name)
 {

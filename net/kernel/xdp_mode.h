@@ -13,9 +13,9 @@
 struct interface;
 
 /* Features of a driver, as in the kernel's Documentation/netlink/specs/netdev.yaml. */
-#define XDP_FEATURES_NATIVE   3u /* It runs programs, and redirects packets. */
-#define XDP_FEATURE_ZERO_COPY 8u
-#define XDP_FEATURE_FRAGMENTS 32u
+constexpr uint32_t XDP_FEATURES_NATIVE = 3; /* It runs programs, and redirects packets. */
+constexpr uint32_t XDP_FEATURE_ZERO_COPY = 8;
+constexpr uint32_t XDP_FEATURE_FRAGMENTS = 32;
 
 struct xdp_mode {
     bool is_generic;

@@ -20,14 +20,14 @@
 #define LIBXDP_MAP          "xsks_map"
 #define LIBXDP_SECTION      "xdp_metadata"
 #define LIBXDP_VERSION_NAME "xsk_prog_version"
-#define LIBXDP_VERSION      1u
-#define OWN_FUNCTION        "thole_port" /* It distinguishes this program from that of libxdp. */
+constexpr uint32_t LIBXDP_VERSION = 1;
+#define OWN_FUNCTION "thole_port" /* It distinguishes this program from that of libxdp. */
 
-#define DHCP_CLIENT_PORT 68u
-#define CODE_MAX         (56u + PORT_XDP_QUEUES_MAX)
+constexpr uint32_t DHCP_CLIENT_PORT = 68;
+constexpr uint32_t CODE_MAX = 56u + PORT_XDP_QUEUES_MAX;
 
 /* Where a copy of the headers begins on the stack. Loads from there must be aligned. */
-#define COPY_OFFSET (-62)
+constexpr int COPY_OFFSET = -62;
 static_assert((COPY_OFFSET + (int)OFFSET_IPV4_TO) % 4 == 0, "the destination is aligned");
 
 /* ---- The assembler ---- */

@@ -1,7 +1,7 @@
 /* joining.c: see joining.h. */
 #include "net/udp/joining.h"
 
-#define TRUSTED_HALVINGS (JOINING_TRUSTED_FRAMES / (JOINING_RECENT_FRAMES / 2))
+constexpr uint32_t TRUSTED_HALVINGS = JOINING_TRUSTED_FRAMES / (JOINING_RECENT_FRAMES / 2);
 
 static_assert(JOINING_RECENT_FRAMES + TX_BURST_MAX <= UINT16_MAX, "the counts have 16 bits");
 static_assert(TRUSTED_HALVINGS <= UINT16_MAX, "the halvings have 16 bits");

@@ -12,19 +12,21 @@
 #include "net/udp/nic_socket_internal.h"
 
 /* A backlog has this many datagrams, or fills half of the buffer. */
-#define BACKLOG_DATAGRAMS  256u
-#define DATAGRAM_BYTES_MIN 768u /* About what the kernel charges for a small one. */
+constexpr uint32_t BACKLOG_DATAGRAMS = 256;
+constexpr uint32_t DATAGRAM_BYTES_MIN = 768; /* About what the kernel charges for a small one. */
 
-#define CALM_NS    1000000000u /* Ends the diversion. Each change compiles a program. */
-#define LASTING_NS 100000000u  /* A backlog counts in rx_backlogs once in this time. */
+/* Ends the diversion. Each change compiles a program. */
+constexpr uint32_t CALM_NS = 1'000'000'000;
+/* A backlog counts in rx_backlogs once in this time. */
+constexpr uint32_t LASTING_NS = 100'000'000;
 
 /* A lasting backlog gets the buffer that the node empties in this time. Linux doubles it. */
-#define QUEUE_NS        125000000u
-#define QUEUE_BYTES_MIN (128u * 1024u)
+constexpr uint32_t QUEUE_NS = 125'000'000;
+constexpr uint32_t QUEUE_BYTES_MIN = 128u * 1024u;
 
 /* A late datagram or a broadcast may reach the second socket at any time, and would keep the caller
  * from sleeping. So one in this many empty fills is followed by a look at it. */
-#define EMPTY_FILLS 256u
+constexpr uint32_t EMPTY_FILLS = 256;
 
 static_assert(RX_BURST_MAX < 64, "diverted_slots has a bit for each slot");
 

@@ -11,11 +11,11 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#define CACHE_LINE            64u
-#define PACKET_HEAD_BYTES     28u                          /* IPv4 without options, and UDP. */
-#define IPV6_HEAD_BYTES       48u                          /* IPv6 without extensions, and UDP. */
-#define SEGMENT_CONTROL_BYTES CMSG_SPACE(sizeof(uint16_t)) /* UDP_SEGMENT */
-#define SOURCE_CONTROL_BYTES  CMSG_SPACE(sizeof(struct in6_pktinfo)) /* Or IP_PKTINFO. */
+constexpr uint32_t CACHE_LINE = 64;
+constexpr uint32_t PACKET_HEAD_BYTES = 28; /* IPv4 without options, and UDP. */
+constexpr uint32_t IPV6_HEAD_BYTES = 48;   /* IPv6 without extensions, and UDP. */
+constexpr uint64_t SEGMENT_CONTROL_BYTES = CMSG_SPACE(sizeof(uint16_t)); /* UDP_SEGMENT */
+#define SOURCE_CONTROL_BYTES CMSG_SPACE(sizeof(struct in6_pktinfo))      /* Or IP_PKTINFO. */
 
 struct socket_slot;
 

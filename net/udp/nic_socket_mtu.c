@@ -8,8 +8,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define MTU_UNKNOWN_BYTES 1500u
-#define INTERFACES_MAX    64u
+constexpr uint32_t MTU_UNKNOWN_BYTES = 1500;
+constexpr uint32_t INTERFACES_MAX = 64;
 
 /* 0 stands for an unknown MTU. */
 static uint32_t smaller(uint32_t a, uint32_t b)

@@ -11,8 +11,8 @@
 #include <errno.h>
 #include <netinet/udp.h>
 
-#define RUN_BUFFER_BYTES 65536u
-#define RECEIVE_TRIES    3u /* One receive may fail with the error of an earlier send. */
+constexpr uint32_t RUN_BUFFER_BYTES = 65536;
+constexpr uint32_t RECEIVE_TRIES = 3; /* One receive may fail with the error of an earlier send. */
 
 static_assert(FRAME_BYTES_MAX % CACHE_LINE == 0, "every receive buffer starts on a cache line");
 

@@ -12,9 +12,10 @@
 #include <errno.h>
 #include <netinet/udp.h>
 
-#define RUN_BYTES_MAX  (65535u - PACKET_HEAD_BYTES) /* The kernel builds one IPv4 packet first. */
-#define COPY_BYTES_MAX 1500u
-#define SEND_FLAGS     (MSG_DONTWAIT | MSG_NOSIGNAL)
+/* The kernel builds one IPv4 packet first. */
+constexpr uint32_t RUN_BYTES_MAX = 65535u - PACKET_HEAD_BYTES;
+constexpr uint32_t COPY_BYTES_MAX = 1500;
+constexpr int SEND_FLAGS = MSG_DONTWAIT | MSG_NOSIGNAL;
 
 static_assert(FRAME_BYTES_MAX <= RUN_BYTES_MAX, "one IPv4 datagram holds a frame");
 static_assert(TX_BURST_MAX <= 64, "every kernel with UDP_SEGMENT accepts 64 frames in a run");

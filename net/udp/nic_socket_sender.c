@@ -23,7 +23,7 @@
 
 /* A link that is merely busy refuses frames in every burst, so the port looks for another cause
  * only this often. A link of 2 Mbit/s sends a frame in this time. */
-#define EXAMINE_INTERVAL_NS 10000000u
+constexpr uint32_t EXAMINE_INTERVAL_NS = 10'000'000;
 
 static bool option_set(int fd, int level, int option, int value)
 {

@@ -10,8 +10,8 @@
 
 #include "net/nic.h"
 
-#define SOURCES_WAYS 8u
-#define SOURCES_SETS (SEAL_CLIENTS / SOURCES_WAYS)
+constexpr uint32_t SOURCES_WAYS = 8;
+constexpr uint32_t SOURCES_SETS = SEAL_CLIENTS / SOURCES_WAYS;
 
 struct source {
     struct nic_address remote;

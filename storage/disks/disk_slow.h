@@ -18,8 +18,8 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#define DISK_SLOW_MAGIC 0x776f6c73656c6f68ull
-#define DISK_SLOW_ALL   1000000u /* A share of 1, in millionths. */
+constexpr uint64_t DISK_SLOW_MAGIC = 0x776f6c73656c6f68;
+constexpr uint32_t DISK_SLOW_ALL = 1'000'000; /* A share of 1, in millionths. */
 
 /* Only one thread writes them. It raises `generation` after each change. */
 struct disk_slow_settings {

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 /* The kernel registers no larger buffer. */
-#define REGION_BYTES_MAX (1ull << 30)
+constexpr uint64_t REGION_BYTES_MAX = 1ull << 30;
 
 /* Completions run when this thread asks for them, and cause no interrupt between CPUs. This
  * shortens the time from submit to completion from 59 to 45 us. With
@@ -27,7 +27,7 @@
 #define RING_FLAGS                                                                                 \
     (IORING_SETUP_R_DISABLED | IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN |           \
      IORING_SETUP_TASKRUN_FLAG | IORING_SETUP_SUBMIT_ALL)
-#define RING_FLAGS_OLD IORING_SETUP_R_DISABLED /* Before Linux 6.1. */
+constexpr uint32_t RING_FLAGS_OLD = IORING_SETUP_R_DISABLED; /* Before Linux 6.1. */
 
 struct slot {
     struct disk_io io;

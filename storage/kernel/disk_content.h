@@ -10,7 +10,7 @@
 #include "engine/base/fault.h"
 #include "storage/kernel/disk_file.h"
 
-#define DISK_CONTENT_BYTES (1u << 20) /* Read at each end. */
+constexpr uint32_t DISK_CONTENT_BYTES = 1u << 20; /* Read at each end. */
 
 enum disk_content {
     DISK_CONTENT_NONE,

@@ -26,8 +26,8 @@
 #include <unistd.h>
 
 /* A new file may need more blocks for its extents than the one that it replaces. */
-#define EXTENTS_BYTES_MIN (64u << 10)
-#define EXTENTS_SHARE     16384u
+constexpr uint32_t EXTENTS_BYTES_MIN = 64u << 10;
+constexpr uint32_t EXTENTS_SHARE = 16384;
 
 /* Makes [0, bytes) of a new file or of a device read as zeros, durably. Returns 0 or -errno. */
 typedef int fill_function(int fd, uint64_t bytes);

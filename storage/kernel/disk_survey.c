@@ -22,8 +22,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define LAYERS_MAX 8u
-#define SYS_BYTES  (PATH_MAX + 64u)
+constexpr uint32_t LAYERS_MAX = 8;
+constexpr uint32_t SYS_BYTES = PATH_MAX + 64u;
 
 /* ---- The device ---- */
 

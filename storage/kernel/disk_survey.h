@@ -15,9 +15,9 @@
 #include <limits.h>
 #include <stdint.h>
 
-#define DISK_SURVEY_NAME_BYTES  64u
-#define DISK_SURVEY_EXTENTS     64u   /* For each query ... */
-#define DISK_SURVEY_QUERIES_MAX 4096u /* ... and this many queries at most. */
+constexpr uint32_t DISK_SURVEY_NAME_BYTES = 64;
+constexpr uint32_t DISK_SURVEY_EXTENTS = 64;       /* For each query ... */
+constexpr uint32_t DISK_SURVEY_QUERIES_MAX = 4096; /* ... and this many queries at most. */
 
 /* The disk below a path: the whole device, below partitions and stacks. */
 struct disk_device {
@@ -61,7 +61,7 @@ struct disk_survey {
     uint64_t layout_bytes; /* Of the holes or shared blocks. */
 };
 
-#define DISK_SURVEY_TEXT_BYTES 384u
+constexpr uint32_t DISK_SURVEY_TEXT_BYTES = 384;
 
 /* What to add to the name of a stacked device; "" for others. */
 const char *disk_stack_text(const struct disk_device *device);

@@ -15,14 +15,14 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define SYS_BYTES (PATH_MAX + 320u)
+constexpr uint32_t SYS_BYTES = PATH_MAX + 320u;
 
 /* Feature bits of a virtio disk: characters in its file `features`. */
-#define VIRTIO_BLK_F_FLUSH      9u
-#define VIRTIO_BLK_F_CONFIG_WCE 11u
+constexpr uint32_t VIRTIO_BLK_F_FLUSH = 9;
+constexpr uint32_t VIRTIO_BLK_F_CONFIG_WCE = 11;
 
-#define NVME_GET_FEATURES 0x0au
-#define NVME_WRITE_CACHE  0x06u /* Bit 0 of this feature: the volatile cache is on. */
+constexpr uint32_t NVME_GET_FEATURES = 0x0a;
+constexpr uint32_t NVME_WRITE_CACHE = 0x06; /* Bit 0 of this feature: the volatile cache is on. */
 
 enum cache { CACHE_UNKNOWN, CACHE_VOLATILE, CACHE_NOT_VOLATILE };
 

@@ -17,8 +17,8 @@
 
 #include <stdint.h>
 
-#define DURABILITY_NAME_BYTES 64u
-#define DURABILITY_LAYERS_MAX 64u /* Of all devices below one filesystem. */
+constexpr uint32_t DURABILITY_NAME_BYTES = 64;
+constexpr uint32_t DURABILITY_LAYERS_MAX = 64; /* Of all devices below one filesystem. */
 
 enum durability_means {
     DURABILITY_UNKNOWN, /* The kernel shows no disk, or not whether its cache is volatile. */

@@ -14,7 +14,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#define OVERLAY_TYPE 0x794c7630u
+constexpr uint32_t OVERLAY_TYPE = 0x794c7630;
 #define UPPER_OPTION "upperdir="
 
 /* Filesystems that cannot hold a log, by the f_type of statfs(2). */

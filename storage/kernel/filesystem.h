@@ -8,7 +8,7 @@
 #include <limits.h>
 #include <stdint.h>
 
-#define FILESYSTEM_KIND_BYTES 64u
+constexpr uint32_t FILESYSTEM_KIND_BYTES = 64;
 
 struct filesystem_mount {
     char kind[FILESYSTEM_KIND_BYTES]; /* "ext4", "overlay", ... */

@@ -6,8 +6,9 @@
 #include "storage/layout/snapshot.h"
 #include "storage/layout/superblock.h"
 
-#define FRONT_BYTES    (LAYOUT_CHECKPOINT_BYTES - PAGE_BYTES) /* Behind the header's page. */
-#define SLOT_END_BYTES (SNAPSHOT_SLOT_BYTES - PAGE_BYTES - SNAPSHOT_SHORT_BYTES)
+/* Behind the header's page. */
+constexpr uint32_t FRONT_BYTES = LAYOUT_CHECKPOINT_BYTES - PAGE_BYTES;
+constexpr uint32_t SLOT_END_BYTES = SNAPSHOT_SLOT_BYTES - PAGE_BYTES - SNAPSHOT_SHORT_BYTES;
 
 static_assert(CHECKPOINT_AREAS == SNAPSHOT_COPIES, "each area uses the slots of one copy");
 static_assert(CHECKPOINT_AREAS == 2, "one comparison sorts the headers");

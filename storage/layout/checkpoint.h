@@ -14,7 +14,7 @@
 
 #include "storage/recovery/scan.h"
 
-#define CHECKPOINT_PAGES_MAX (CHECKPOINT_BYTES_MAX / PAGE_BYTES)
+constexpr uint32_t CHECKPOINT_PAGES_MAX = CHECKPOINT_BYTES_MAX / PAGE_BYTES;
 
 static inline uint32_t checkpoint_page_count(const struct checkpoint_header *header)
 {

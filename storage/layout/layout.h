@@ -23,36 +23,37 @@
 #include <stdint.h>
 #include <string.h>
 
-#define SUPERBLOCK_MAGIC 0x42534854u /* "THSB" */
-#define WATERMARK_MAGIC  0x4d574854u /* "THWM" */
-#define SNAPSHOT_MAGIC   0x53534854u /* "THSS" */
-#define UNFINISHED_MAGIC 0x46554854u /* "THUF" */
-#define CHECKPOINT_MAGIC 0x50434854u /* "THCP" */
-#define LAYOUT_VERSION   2u
+constexpr uint32_t SUPERBLOCK_MAGIC = 0x42534854; /* "THSB" */
+constexpr uint32_t WATERMARK_MAGIC = 0x4d574854;  /* "THWM" */
+constexpr uint32_t SNAPSHOT_MAGIC = 0x53534854;   /* "THSS" */
+constexpr uint32_t UNFINISHED_MAGIC = 0x46554854; /* "THUF" */
+constexpr uint32_t CHECKPOINT_MAGIC = 0x50434854; /* "THCP" */
+constexpr uint32_t LAYOUT_VERSION = 2;
 
 /* A node ignores a checkpoint of another version. */
-#define CHECKPOINT_VERSION 1u
+constexpr uint32_t CHECKPOINT_VERSION = 1;
 
 /* The superblock's version rises with the feature level, before the first entry of that level is
  * written. So a program that does not know the level reports a newer version and not damage.
  * Watermark and snapshot pages keep LAYOUT_VERSION. */
-#define LAYOUT_VERSION_NEWEST (LAYOUT_VERSION + LEVEL_NEWEST - LEVEL_FIRST)
+constexpr uint32_t LAYOUT_VERSION_NEWEST = LAYOUT_VERSION + LEVEL_NEWEST - LEVEL_FIRST;
 
 /* Between copies, so that no two of them share a flash page. */
-#define LAYOUT_STEP_BYTES       65536u
-#define LAYOUT_WATERMARKS_AT    (4u * LAYOUT_STEP_BYTES)
-#define LAYOUT_CHECKPOINTS_AT   (6u * LAYOUT_STEP_BYTES)
-#define LAYOUT_CHECKPOINT_BYTES (5u * LAYOUT_STEP_BYTES) /* Of one area there. */
-#define LAYOUT_SNAPSHOTS_AT     (1024u * 1024u)
-#define LAYOUT_RING_ALIGN       (1024u * 1024u)
+constexpr uint32_t LAYOUT_STEP_BYTES = 65536;
+constexpr uint32_t LAYOUT_WATERMARKS_AT = 4u * LAYOUT_STEP_BYTES;
+constexpr uint32_t LAYOUT_CHECKPOINTS_AT = 6u * LAYOUT_STEP_BYTES;
+constexpr uint32_t LAYOUT_CHECKPOINT_BYTES = 5u * LAYOUT_STEP_BYTES; /* Of one area there. */
+constexpr uint32_t LAYOUT_SNAPSHOTS_AT = 1024u * 1024u;
+constexpr uint32_t LAYOUT_RING_ALIGN = 1024u * 1024u;
 /* Besides one for each segment: for the start's and the newest one. */
-#define LAYOUT_SNAPSHOTS_EXTRA 2u
-#define LAYOUT_POSITION_LIMIT  (1ull << 62) /* The sum of two positions cannot overflow. */
+constexpr uint32_t LAYOUT_SNAPSHOTS_EXTRA = 2;
+/* The sum of two positions cannot overflow. */
+constexpr uint64_t LAYOUT_POSITION_LIMIT = 1ull << 62;
 
-#define SUPERBLOCK_SLOTS  2u
-#define SUPERBLOCK_COPIES 2u
-#define WATERMARK_PAGES   2u
-#define CHECKPOINT_AREAS  2u
+constexpr uint32_t SUPERBLOCK_SLOTS = 2;
+constexpr uint32_t SUPERBLOCK_COPIES = 2;
+constexpr uint32_t WATERMARK_PAGES = 2;
+constexpr uint32_t CHECKPOINT_AREAS = 2;
 
 /* The first bytes of a superblock page. The rest is zero up to the CRC. */
 struct superblock {
@@ -149,7 +150,7 @@ struct checkpoint_header {
 };
 static_assert(sizeof(struct checkpoint_header) == 72, "no padding in a checkpoint header");
 
-#define LAYOUT_CRC_AT (PAGE_BYTES - 4u)
+constexpr uint32_t LAYOUT_CRC_AT = PAGE_BYTES - 4u;
 
 static_assert(LAYOUT_WATERMARKS_AT + WATERMARK_PAGES * LAYOUT_STEP_BYTES <= LAYOUT_CHECKPOINTS_AT,
               "superblock and watermarks end before the checkpoints");
@@ -162,7 +163,7 @@ static_assert(SEGMENTS_MAX <= LAYOUT_POSITION_LIMIT / SEGMENT_BYTES_MAX / 2,
 static_assert(SNAPSHOT_SLOT_BYTES % PAGE_BYTES == 0, "a snapshot slot is whole pages");
 
 /* Fills a page that the disk could not read, and fails every check. */
-#define UNREADABLE_BYTE 0xeeu
+constexpr uint32_t UNREADABLE_BYTE = 0xee;
 
 static inline bool page_is_all(const uint8_t *page, uint8_t byte)
 {

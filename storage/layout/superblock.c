@@ -10,8 +10,8 @@
 #include <string.h>
 
 /* The copy that storage_format() writes last. */
-#define UNFINISHED_SLOT 1u
-#define UNFINISHED_COPY 1u
+constexpr uint32_t UNFINISHED_SLOT = 1;
+constexpr uint32_t UNFINISHED_COPY = 1;
 
 void layout_page_seal(uint8_t *page, const void *head, uint32_t count)
 {

@@ -17,7 +17,7 @@
      2u)
 
 /* Snapshot slots to examine if no entry is found. This covers a log of fewer segments entirely. */
-#define FORMER_LOG_SNAPSHOTS_MAX 2048u
+constexpr uint32_t FORMER_LOG_SNAPSHOTS_MAX = 2048;
 
 /* Whether this is the first page of an entry. The entry may be of any cluster. */
 static bool page_examine(const uint8_t *page, struct former_log *former)

@@ -22,7 +22,7 @@ struct former_log {
 
 /* Find an entry, or a page that names one. `buffer` has FORMER_LOG_READ_BYTES and is page aligned.
  * Blocks for a bounded number of reads. The caller must check afterwards whether the disk hangs. */
-#define FORMER_LOG_READ_BYTES ((ENTRY_PAGES_MAX + 1u) * PAGE_BYTES)
+constexpr uint32_t FORMER_LOG_READ_BYTES = (ENTRY_PAGES_MAX + 1u) * PAGE_BYTES;
 MUST_USE bool former_log_find(struct disk *disk, uint8_t *buffer, struct former_log *former);
 
 /* `result` and `fault` say that the disk has no superblock. If it held a log all the same, set

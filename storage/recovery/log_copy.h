@@ -13,7 +13,7 @@
 
 #include "storage/recovery/scan.h"
 
-#define LOG_COPY_BUFFER_BYTES (RECOVER_BUFFER_BYTES + WRITE_BYTES_MAX)
+constexpr uint32_t LOG_COPY_BUFFER_BYTES = RECOVER_BUFFER_BYTES + WRITE_BYTES_MAX;
 
 enum log_copy_step { LOG_COPY_WRITING, LOG_COPY_VERIFYING };
 

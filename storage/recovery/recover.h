@@ -117,7 +117,7 @@ struct recover_visitor {
                        uint32_t count);
 };
 
-#define RECOVER_BUFFER_BYTES (2u * 1024u * 1024u)
+constexpr uint32_t RECOVER_BUFFER_BYTES = 2u * 1024u * 1024u;
 
 struct recover_config {
     uint64_t cluster; /* The expected log; 0: any, for `node` too. */

@@ -13,7 +13,7 @@
 
 /* Two samples are this share of their distance from the first apart. So a ring of 1 GiB takes
  * about 190 samples, and one of 1 TiB about 300. */
-#define SAMPLE_SHARE 16u
+constexpr uint32_t SAMPLE_SHARE = 16;
 
 static void visit_known(const struct recover_pass *pass, struct entry_id id, uint64_t position)
 {

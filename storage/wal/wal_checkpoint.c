@@ -14,8 +14,8 @@
 #include "engine/base/crc.h"
 #include "engine/base/min_max.h"
 
-#define REFRESH_EVERY 16u /* Checkpoints. */
-#define REFRESH_PAGES 8u
+constexpr uint32_t REFRESH_EVERY = 16; /* Checkpoints. */
+constexpr uint32_t REFRESH_PAGES = 8;
 
 static_assert(CHECKPOINT_HEAD_BYTES < LAYOUT_CHECKPOINT_BYTES, "they follow it on the disk");
 static_assert(CHECKPOINT_PAGES_MAX % REFRESH_PAGES == 0, "a refresh ends within the pages");

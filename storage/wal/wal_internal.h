@@ -12,9 +12,9 @@
 /* The most requests in the queue besides those of wal_read(): one for each log write and one more
  * for the write that crosses the ring's end, one each for superblock, watermark page, snapshot
  * and repair, and those of a checkpoint. wal_read() uses the rest of the queue. */
-#define WRITE_IOS_MAX (WRITES_MAX + 5u + CHECKPOINT_WRITES_MAX)
-#define READ_IOS_MAX  (DISK_QUEUE_MAX - WRITE_IOS_MAX)
-#define READ_SLOTS    READ_IOS_MAX
+constexpr uint32_t WRITE_IOS_MAX = WRITES_MAX + 5u + CHECKPOINT_WRITES_MAX;
+constexpr uint32_t READ_IOS_MAX = DISK_QUEUE_MAX - WRITE_IOS_MAX;
+constexpr uint32_t READ_SLOTS = READ_IOS_MAX;
 static_assert(DISK_QUEUE_MAX > WRITE_IOS_MAX, "reads have a place in the queue");
 
 enum io_kind {

@@ -187,7 +187,7 @@ class Dissector(Case):
             self.assertEqual(fields - shown, set(), f"of {name}: no field in the dissector")
 
     def test_every_flag_has_a_field(self):
-        defined = re.findall(r"#define (ACK|REQUEST|READ|RANGE|STATUS|MEMBERS)_(\w+) +\d+u",
+        defined = re.findall(r"uint32_t (ACK|REQUEST|READ|RANGE|STATUS|MEMBERS)_(\w+) = \d+;",
                              read("engine/wire/layout.h"))
         fields = self.tshark("-G", "fields")
         self.assertGreater(len(defined), 9)

@@ -18,9 +18,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PCAP_MAGIC_NS 0xa1b23c4du
-#define PCAP_ETHERNET 1u
-#define PACKET_BYTES  (HEADERS_BYTES + FRAME_BYTES_MAX)
+constexpr uint32_t PCAP_MAGIC_NS = 0xa1b23c4d;
+constexpr uint32_t PCAP_ETHERNET = 1;
+constexpr uint32_t PACKET_BYTES = HEADERS_BYTES + FRAME_BYTES_MAX;
 
 struct pcap_head {
     uint32_t magic;

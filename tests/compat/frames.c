@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FILE_HEAD_BYTES 24u
+constexpr uint32_t FILE_HEAD_BYTES = 24;
 
 struct packet_head {
     uint32_t seconds;

@@ -14,8 +14,8 @@
 
 #include <stdint.h>
 
-#define JOURNAL_DISKS_MAX   8u
-#define JOURNAL_CLOCK_BYTES 4096u
+constexpr uint32_t JOURNAL_DISKS_MAX = 8;
+constexpr uint32_t JOURNAL_CLOCK_BYTES = 4096;
 
 enum journal_kind {
     JOURNAL_WRITE = 1, /* A request; `bytes` of data follow the event. */

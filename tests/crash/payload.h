@@ -8,9 +8,9 @@
 #include <stdint.h>
 #include <string.h>
 
-#define PAYLOAD_BYTES_MAX  60000u
-#define PAYLOAD_WORD_BYTES 8u
-#define PAYLOAD_MIX        0x9e3779b97f4a7c15ull
+constexpr uint32_t PAYLOAD_BYTES_MAX = 60000;
+constexpr uint32_t PAYLOAD_WORD_BYTES = 8;
+constexpr uint64_t PAYLOAD_MIX = 0x9e3779b97f4a7c15;
 
 /* The length of a record: usually short, sometimes several pages, rarely the maximum. */
 static inline uint32_t payload_bytes(uint64_t seed, uint64_t sequence)

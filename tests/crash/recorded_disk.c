@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-#define TEAR_PPM     400000u
-#define MILLION_HALF 500000u
+constexpr uint32_t TEAR_PPM = 400'000;
+constexpr uint32_t MILLION_HALF = 500'000;
 
 void recorded_disk_open(struct recorded_disk *disk, const char *path)
 {

@@ -15,8 +15,8 @@
 
 #include <stdint.h>
 
-#define PENDING_WRITES_MAX  65536u
-#define PENDING_FLUSHES_MAX 64u
+constexpr uint32_t PENDING_WRITES_MAX = 65536;
+constexpr uint32_t PENDING_FLUSHES_MAX = 64;
 
 struct recorded_write {
     uint64_t operation;

@@ -32,14 +32,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SKIPPED               77
-#define WRITE_BYTES           (1u << 20)
-#define WRITE_PAGES           256u
-#define REQUEST_BYTES         (WRITE_BYTES + 4096u)
-#define OPERATIONS_MAX        1024u
-#define BACKGROUND_MAX        64u
-#define IDLE_MS               100
-#define MINOR_WITH_WHOLE_INIT 23u
+constexpr int SKIPPED = 77;
+constexpr uint32_t WRITE_BYTES = 1u << 20;
+constexpr uint32_t WRITE_PAGES = 256;
+constexpr uint32_t REQUEST_BYTES = WRITE_BYTES + 4096u;
+constexpr uint32_t OPERATIONS_MAX = 1024;
+constexpr uint32_t BACKGROUND_MAX = 64;
+constexpr int IDLE_MS = 100;
+constexpr uint32_t MINOR_WITH_WHOLE_INIT = 23;
 
 /* A write or a flush in flight. */
 struct operation {

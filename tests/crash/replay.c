@@ -28,16 +28,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define EVERY_PAGES_MAX  3u /* Up to this many pages: every combination. */
-#define SOME_IMAGES      3u
-#define TORN_IMAGES      1u
-#define MORE_IMAGES      64u /* Additional random images, and as many torn ones. */
-#define OPENED_ONE_IN    8u
-#define RESIZED_ONE_IN   61u
-#define DEATH_WRITES_MAX 8u
-#define TEAR_PPM         400000u
-#define REPORTED_MAX     5u
-#define LOSSES_MAX       50u /* Enough to stop. */
+constexpr uint32_t EVERY_PAGES_MAX = 3; /* Up to this many pages: every combination. */
+constexpr uint32_t SOME_IMAGES = 3;
+constexpr uint32_t TORN_IMAGES = 1;
+constexpr uint32_t MORE_IMAGES = 64; /* Additional random images, and as many torn ones. */
+constexpr uint32_t OPENED_ONE_IN = 8;
+constexpr uint32_t RESIZED_ONE_IN = 61;
+constexpr uint32_t DEATH_WRITES_MAX = 8;
+constexpr uint32_t TEAR_PPM = 400'000;
+constexpr uint32_t REPORTED_MAX = 5;
+constexpr uint32_t LOSSES_MAX = 50; /* Enough to stop. */
 
 struct counts {
     uint64_t images, cuts, torn, kinds[4];

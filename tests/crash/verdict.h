@@ -15,7 +15,7 @@
 
 #include <stdint.h>
 
-#define VERDICT_OFFSETS_MAX 200000u
+constexpr uint32_t VERDICT_OFFSETS_MAX = 200'000;
 
 /* The record that was acknowledged at an offset. */
 struct verdict_record {

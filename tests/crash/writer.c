@@ -24,14 +24,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#define BURST_MAX       12u
-#define PENDING_MAX     64u
-#define UNFLUSHED_MAX   (4u * PENDING_MAX)
-#define WAIT_ALL_ONE_IN 6u /* How often it waits for all records. */
-#define PAUSE_PERCENT   20u
-#define PAUSE_US_MIN    1500u
-#define PAUSE_US_MAX    4000u
-#define FULL_PAUSE_MS   20
+constexpr uint32_t BURST_MAX = 12;
+constexpr uint32_t PENDING_MAX = 64;
+constexpr uint32_t UNFLUSHED_MAX = 4u * PENDING_MAX;
+constexpr uint32_t WAIT_ALL_ONE_IN = 6; /* How often it waits for all records. */
+constexpr uint32_t PAUSE_PERCENT = 20;
+constexpr uint32_t PAUSE_US_MIN = 1500;
+constexpr uint32_t PAUSE_US_MAX = 4000;
+constexpr int FULL_PAUSE_MS = 20;
 
 static const _Atomic uint64_t *event_clock;
 static FILE *acks;

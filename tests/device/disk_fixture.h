@@ -7,10 +7,10 @@
 #include "engine/base/mem.h"
 #include "storage/disks/disk_uring.h"
 
-#define PAGES        256u
-#define DISK_BYTES   (PAGES * PAGE_BYTES)
-#define REGION_BYTES (4u * DISK_BYTES)
-#define SKIPPED      77
+constexpr uint32_t PAGES = 256;
+constexpr uint32_t DISK_BYTES = PAGES * PAGE_BYTES;
+constexpr uint32_t REGION_BYTES = 4u * DISK_BYTES;
+constexpr int SKIPPED = 77;
 
 extern char folder[256];
 extern char path[320];
@@ -21,7 +21,7 @@ enum kind { KIND_MEMORY, KIND_URING, KIND_URING_UNREGISTERED, KIND_POSIX };
 
 extern const enum kind file_kinds[];
 
-#define FILE_KINDS 2u
+constexpr uint32_t FILE_KINDS = 2;
 
 int disk_open(struct disk **disk, enum kind kind, enum disk_access access, struct fault *fault);
 

@@ -11,10 +11,10 @@
 #include <string.h>
 #include <time.h>
 
-#define RECEIVE_TRIES 100000u
-#define HEAD_BYTES    40u
-#define CONNECT_TRIES 1000u
-#define OVERFLOW      20000u
+constexpr uint32_t RECEIVE_TRIES = 100'000;
+constexpr uint32_t HEAD_BYTES = 40;
+constexpr uint32_t CONNECT_TRIES = 1000;
+constexpr uint32_t OVERFLOW = 20000;
 
 /* The number of ports. */
 static uint32_t ports(const struct nic_cases *cases)

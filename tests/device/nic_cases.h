@@ -8,7 +8,7 @@
 
 #include "net/nic.h"
 
-#define NIC_CASES_PORTS 4u
+constexpr uint32_t NIC_CASES_PORTS = 4;
 
 struct nic_cases {
     struct nic *nics[NIC_CASES_PORTS];

@@ -6,9 +6,9 @@
 
 #include <string.h>
 
-#define CLUSTER      0x9f3c0a4e5b6d7788ull
-#define RECORD_BYTES (FRAGMENT_BYTES_MIN - RECORD_HEADER_BYTES)
-#define TERM         3u
+constexpr uint64_t CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint32_t RECORD_BYTES = FRAGMENT_BYTES_MIN - RECORD_HEADER_BYTES;
+constexpr uint32_t TERM = 3;
 
 static alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
 static alignas(PAGE_BYTES) uint8_t received[ENTRY_BYTES_MAX];

@@ -14,9 +14,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define QUEUES  3u
-#define SOCKETS 64u
-#define WAIT_MS 5000
+constexpr uint32_t QUEUES = 3;
+constexpr uint32_t SOCKETS = 64;
+constexpr int WAIT_MS = 5000;
 
 static struct nic *nics[QUEUES];
 static int sockets[SOCKETS];

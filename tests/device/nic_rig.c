@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#define STORM_ROUNDS   1000u
+constexpr uint32_t STORM_ROUNDS = 1000;
 #define EAL_MEMORY_MIB "256"
 #define VHOST_PATH     "test_nic_vhost.socket"
 

@@ -8,11 +8,11 @@
 
 #include <stdint.h>
 
-#define RIG_PORT       7000u /* Of all addresses. */
-#define RIG_POLL_TRIES 5000u /* Each takes about a millisecond. */
-#define RIG_TEXT_BYTES 1024u
-#define RIG_SEED       1u
-#define RIG_SKIPPED    77 /* The exit code of a skipped test. */
+constexpr uint32_t RIG_PORT = 7000;       /* Of all addresses. */
+constexpr uint32_t RIG_POLL_TRIES = 5000; /* Each takes about a millisecond. */
+constexpr uint32_t RIG_TEXT_BYTES = 1024;
+constexpr uint32_t RIG_SEED = 1;
+constexpr int RIG_SKIPPED = 77; /* The exit code of a skipped test. */
 
 /* af_packet, af_xdp, tap or vhost. */
 extern const char *rig_driver;

@@ -21,10 +21,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define FOREIGN_COUNT 4000u
-#define FOREIGN_BYTES 1514u
-#define FRESH_NS      100000000u
-#define SETTLE_NAPS   50u /* For sent packets to arrive. */
+constexpr uint32_t FOREIGN_COUNT = 4000;
+constexpr uint32_t FOREIGN_BYTES = 1514;
+constexpr uint32_t FRESH_NS = 100'000'000;
+constexpr uint32_t SETTLE_NAPS = 50; /* For sent packets to arrive. */
 
 /* ---- Links and neighbours ---- */
 

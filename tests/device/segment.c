@@ -11,8 +11,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PAIRS       6u
-#define WORDS_BYTES 256u
+constexpr uint32_t PAIRS = 6;
+constexpr uint32_t WORDS_BYTES = 256;
 
 bool segment_ip(const char *words)
 {

@@ -9,8 +9,8 @@
 
 #include <stdint.h>
 
-#define SEGMENT_KERNEL_IPV4 0x0a090064u
-#define SEGMENT_SPARE       5u
+constexpr uint32_t SEGMENT_KERNEL_IPV4 = 0x0a090064;
+constexpr uint32_t SEGMENT_SPARE = 5;
 
 /* Enter a new network namespace and create the segment there. Call it before any thread starts.
  * Returns nullptr, or why it failed; with `needs_root` it fails without root privilege outside. */

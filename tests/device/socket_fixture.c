@@ -7,7 +7,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#define STORM_ROUNDS 2000u
+constexpr uint32_t STORM_ROUNDS = 2000;
 
 static struct mem memories[NIC_CASES_PORTS];
 

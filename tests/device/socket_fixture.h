@@ -5,8 +5,8 @@
 #include "net/udp/nic_socket.h"
 #include "tests/device/nic_cases.h"
 
-#define LOOPBACK 0x7f000001u
-#define POLL_MS  5000
+constexpr uint32_t LOOPBACK = 0x7f000001;
+constexpr int POLL_MS = 5000;
 
 void ports_open(struct nic_cases *cases, const struct nic_socket_config *config);
 

@@ -19,8 +19,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SEED    7u
-#define WAIT_MS 10000 /* Longer than any write: only a lost wakeup fails. */
+constexpr uint32_t SEED = 7;
+constexpr int WAIT_MS = 10000; /* Longer than any write: only a lost wakeup fails. */
 
 static void disk_wait(const struct disk *disk)
 {

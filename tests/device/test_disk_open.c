@@ -22,7 +22,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define CHILD_FAILED 99
+constexpr int CHILD_FAILED = 99;
 
 /* ---- Refusals ---- */
 

@@ -7,8 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define NODES           7u
-#define EPHEMERAL_FIRST 32768u /* The default of net.ipv4.ip_local_port_range. */
+constexpr uint32_t NODES = 7;
+constexpr uint32_t EPHEMERAL_FIRST = 32768; /* The default of net.ipv4.ip_local_port_range. */
 
 static struct fault fault;
 

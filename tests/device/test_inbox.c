@@ -11,10 +11,10 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define SLOTS     64u
-#define PRODUCERS 3u
-#define PACKETS   3000u /* Of each producer. */
-#define WAIT_MS   20000
+constexpr uint32_t SLOTS = 64;
+constexpr uint32_t PRODUCERS = 3;
+constexpr uint32_t PACKETS = 3000; /* Of each producer. */
+constexpr int WAIT_MS = 20000;
 
 struct packet {
     uint32_t producer;

@@ -19,10 +19,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define BURSTS_MAX   2000000u
-#define BODY_BYTES   1000u
-#define PACKET_BLOCK 6u
-#define PATH         "capture.pcapng"
+constexpr uint32_t BURSTS_MAX = 2'000'000;
+constexpr uint32_t BODY_BYTES = 1000;
+constexpr uint32_t PACKET_BLOCK = 6;
+#define PATH "capture.pcapng"
 
 struct flood {
     struct nic nic;

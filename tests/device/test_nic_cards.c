@@ -14,11 +14,11 @@
 #include <rte_flow.h>
 #include <rte_thash.h>
 
-#define SEED       1u
-#define SELF       0x0a000001u
-#define VLAN       300u
-#define KEY_BYTES  40u
-#define ENA_QUEUES 32u
+constexpr uint32_t SEED = 1;
+constexpr uint32_t SELF = 0x0a000001;
+constexpr uint32_t VLAN = 300;
+constexpr uint32_t KEY_BYTES = 40;
+constexpr uint32_t ENA_QUEUES = 32;
 
 enum tag_item { TAG_NONE = 1, TAG_EMPTY = 2, TAG_WITH_ID = 4 };
 

@@ -13,9 +13,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define OUTPUT_BYTES 8192u
-#define UID_NOBODY   65534u
-#define CHILD_FAILED 99
+constexpr uint32_t OUTPUT_BYTES = 8192;
+constexpr uint32_t UID_NOBODY = 65534;
+constexpr int CHILD_FAILED = 99;
 
 /* The limits and privilege of a child, and its arguments for EAL. */
 struct child {

@@ -20,7 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SKIPPED 77
+constexpr int SKIPPED = 77;
 
 enum rte_hypervisor hyper_v(void) __asm__("__wrap_rte_hypervisor_get");
 

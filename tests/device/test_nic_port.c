@@ -21,8 +21,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define XDP_BUFFERS    (PORT_DESCRIPTORS + 40u)
-#define PACKET_BUFFERS 40u
+constexpr uint32_t XDP_BUFFERS = PORT_DESCRIPTORS + 40u;
+constexpr uint32_t PACKET_BUFFERS = 40;
 
 /* ---- The contract ---- */
 
@@ -142,7 +142,7 @@ static void fake_driver_remove(void)
     rte_eth_fp_ops[0].tx_pkt_burst = fake_driver.real;
 }
 
-#define BODY_BYTES 1400u
+constexpr uint32_t BODY_BYTES = 1400;
 
 /* Send a burst from port 0 to port 1. */
 static uint32_t bodies_send(const struct nic_cases *cases)

@@ -15,12 +15,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ENDPOINTS     NIC_CASES_PORTS
-#define BUFFERS_SMALL 256u
-#define SLOTS_SMALL   64u
-#define STORM_ROUNDS  10000u
-#define GROUP_ROUNDS  20u
-#define SEED          1u
+constexpr uint32_t ENDPOINTS = NIC_CASES_PORTS;
+constexpr uint32_t BUFFERS_SMALL = 256;
+constexpr uint32_t SLOTS_SMALL = 64;
+constexpr uint32_t STORM_ROUNDS = 10000;
+constexpr uint32_t GROUP_ROUNDS = 20;
+constexpr uint32_t SEED = 1;
 
 static const struct nic_address addresses[ENDPOINTS] = {
     {.ip = IP_V4(0x7f000001), .port = 7001},

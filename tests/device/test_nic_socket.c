@@ -20,8 +20,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define SEED           1u
-#define OVERFLOW_SENDS 2000u
+constexpr uint32_t SEED = 1;
+constexpr uint32_t OVERFLOW_SENDS = 2000;
 
 /* ---- Calls that fail ---- */
 

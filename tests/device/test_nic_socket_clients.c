@@ -11,8 +11,8 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#define FLOOD_FRAMES 2000u /* Several buffers. */
-#define NODE_KIND    17u
+constexpr uint32_t FLOOD_FRAMES = 2000; /* Several buffers. */
+constexpr uint32_t NODE_KIND = 17;
 
 enum sender { CLIENT, OTHER_CLIENT, NODE, NAMELESS_NODE, UNKNOWN_SENDER, SENDERS };
 

@@ -17,15 +17,16 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#define WMEM_MAX_BYTES 212992u
-#define FIRST_DEAD     0x0a0a0001u /* In 10.10.0.0/16, where no address answers. */
-#define SLOW_IPV4      0x0a0b0002u /* Behind p5, with a fixed MAC address. */
-#define FRAME_BYTES    1400u
-#define ROUNDS         20u /* Of bursts to each dead machine: four times what the kernel keeps. */
-#define CLIENTS        32u
-#define POLL_MS        5000
-#define PATIENCE_NS    (10 * NS_PER_SEC)
-#define SKIPPED        77
+constexpr uint32_t WMEM_MAX_BYTES = 212992;
+constexpr uint32_t FIRST_DEAD = 0x0a0a0001; /* In 10.10.0.0/16, where no address answers. */
+constexpr uint32_t SLOW_IPV4 = 0x0a0b0002;  /* Behind p5, with a fixed MAC address. */
+constexpr uint32_t FRAME_BYTES = 1400;
+/* Of bursts to each dead machine: four times what the kernel keeps. */
+constexpr uint32_t ROUNDS = 20;
+constexpr uint32_t CLIENTS = 32;
+constexpr int POLL_MS = 5000;
+constexpr uint64_t PATIENCE_NS = 10 * NS_PER_SEC;
+constexpr int SKIPPED = 77;
 
 struct port {
     struct mem mem;

@@ -19,13 +19,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define OPEN_ROUNDS   20u
-#define MEMORY_BYTES  (512u * 1024u)
-#define HEAD_BYTES    28u
-#define UID_NOBODY    65534u
-#define MTU_SMALL     1400
-#define MTU_SMALLER   1300
-#define CHILD_SKIPPED 77
+constexpr uint32_t OPEN_ROUNDS = 20;
+constexpr uint32_t MEMORY_BYTES = 512u * 1024u;
+constexpr uint32_t HEAD_BYTES = 28;
+constexpr uint32_t UID_NOBODY = 65534;
+constexpr int MTU_SMALL = 1400;
+constexpr int MTU_SMALLER = 1300;
+constexpr int CHILD_SKIPPED = 77;
 
 /* ---- Opening ---- */
 

@@ -15,12 +15,12 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#define LOOPBACK   0x7f000001u
-#define HEAD_BYTES 8u
-#define POLL_MS    5000
-#define SKIPPED    77
+constexpr uint32_t LOOPBACK = 0x7f000001;
+constexpr uint32_t HEAD_BYTES = 8;
+constexpr int POLL_MS = 5000;
+constexpr int SKIPPED = 77;
 /* What a port took in version 0.2.0, with which every memory_bytes of the library was chosen. */
-#define RELEASED_MEMORY_BYTES 270016u
+constexpr uint32_t RELEASED_MEMORY_BYTES = 270016;
 
 /* ---- A kernel that refuses ---- */
 

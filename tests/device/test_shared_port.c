@@ -18,9 +18,9 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define CROWD  200u
-#define FEW    4u
-#define ROUNDS 300u
+constexpr uint32_t CROWD = 200;
+constexpr uint32_t FEW = 4;
+constexpr uint32_t ROUNDS = 300;
 
 struct user {
     struct nic *nic;

@@ -8,10 +8,10 @@
 #include <errno.h>
 #include <unistd.h>
 
-#define OWN      0xc0a80001u /* As an immediate it is negative in one byte order, ... */
-#define OTHER    0x0a0000c8u /* ... and this one in the other. */
-#define CODE_MAX 128u
-#define SKIPPED  77
+constexpr uint32_t OWN = 0xc0a80001;   /* As an immediate it is negative in one byte order, ... */
+constexpr uint32_t OTHER = 0x0a0000c8; /* ... and this one in the other. */
+constexpr uint32_t CODE_MAX = 128;
+constexpr int SKIPPED = 77;
 
 /* The kernel prepares no empty linear part. For that layout the test lets the program want a longer
  * one than any packet has. */

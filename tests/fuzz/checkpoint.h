@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 /* All checkpoints of a program together. Only the pages in use take memory. */
-#define SAVED_BYTES_MAX (1024u * 1024 * 1024)
+constexpr uint32_t SAVED_BYTES_MAX = 1024u * 1024 * 1024;
 
 struct checkpoint {
     uint8_t *base; /* Aligned to pages, and zero at first. */

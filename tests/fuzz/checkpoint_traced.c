@@ -14,8 +14,8 @@
 #include <stddef.h>
 #include <sys/mman.h>
 
-#define PAGES_MAX     (SAVED_BYTES_MAX / PAGE_BYTES)
-#define COMPARE_EVERY 16384u
+constexpr uint32_t PAGES_MAX = SAVED_BYTES_MAX / PAGE_BYTES;
+constexpr uint32_t COMPARE_EVERY = 16384;
 
 static uint8_t *arena;
 static uint8_t *saved_arena;

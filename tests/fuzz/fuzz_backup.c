@@ -14,7 +14,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define FUZZ_FILE_BYTES_MAX (1u << 20)
+constexpr uint32_t FUZZ_FILE_BYTES_MAX = 1u << 20;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -19,16 +19,16 @@
 
 #include <string.h>
 
-#define CLUSTER        0x9f3c0a4e5b6d7788ull
-#define STORE          0x1122334455667788ull
-#define SEGMENT_PAGES  4u
-#define SEGMENTS       5u
-#define WINDOW_PAGES   8u
-#define OPERATIONS_MAX 256u
+constexpr uint64_t CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint64_t STORE = 0x1122334455667788;
+constexpr uint32_t SEGMENT_PAGES = 4;
+constexpr uint32_t SEGMENTS = 5;
+constexpr uint32_t WINDOW_PAGES = 8;
+constexpr uint32_t OPERATIONS_MAX = 256;
 /* Recovery takes most of the time. So only one input in four is recovered twice and again after its
  * opening, and another one is read the way the offline tools do it. */
-#define RECOVER_TWICE_EVERY 4u
-#define DISK_BYTES          (2u * 1024 * 1024 + (uint64_t)SEGMENTS * SEGMENT_PAGES * PAGE_BYTES)
+constexpr uint32_t RECOVER_TWICE_EVERY = 4;
+constexpr uint64_t DISK_BYTES = 2u * 1024 * 1024 + (uint64_t)SEGMENTS * SEGMENT_PAGES * PAGE_BYTES;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -15,15 +15,15 @@
 #include <stddef.h>
 #include <string.h>
 
-#define OPERATIONS_MAX 192u
-#define RECORDS_MAX    32u
-#define NUMBER_LIMIT   (1ull << 63)
-#define HEAD_BYTES     2u
-#define CRASH_BITS     0x1eu /* With all of them set power fails at the end. */
-#define POLL_BIT       0x80u
-#define RAW_BIT        0x01u /* Flags of a frame: keep its checksum, ... */
-#define FOREIGN_BIT    0x02u /* ... keep its sender, ... */
-#define TOKEN_BIT      0x04u /* ... keep its term and token. */
+constexpr uint32_t OPERATIONS_MAX = 192;
+constexpr uint32_t RECORDS_MAX = 32;
+constexpr uint64_t NUMBER_LIMIT = 1ull << 63;
+constexpr uint32_t HEAD_BYTES = 2;
+constexpr uint32_t CRASH_BITS = 0x1e; /* With all of them set power fails at the end. */
+constexpr uint32_t POLL_BIT = 0x80;
+constexpr uint32_t RAW_BIT = 0x01;     /* Flags of a frame: keep its checksum, ... */
+constexpr uint32_t FOREIGN_BIT = 0x02; /* ... keep its sender, ... */
+constexpr uint32_t TOKEN_BIT = 0x04;   /* ... keep its term and token. */
 
 enum operation {
     OP_POLL,

@@ -10,9 +10,9 @@
 #include "tests/support/frames.h"
 #include "tests/support/seal_world.h"
 
-#define STEP_BYTES   4u
-#define STEPS_MAX    256u
-#define RECORDED_MAX 8u
+constexpr uint32_t STEP_BYTES = 4;
+constexpr uint32_t STEPS_MAX = 256;
+constexpr uint32_t RECORDED_MAX = 8;
 
 /* Enough for a handshake and a frame, if both sides have a worker. */
 constexpr uint32_t WORKER_ROUNDS = 4;

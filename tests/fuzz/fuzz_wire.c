@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CLUSTER     0x9f3c0a4e5b6d7788ull
-#define INCARNATION 7u
+constexpr uint64_t CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint32_t INCARNATION = 7;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t max_size);

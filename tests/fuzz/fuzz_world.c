@@ -12,20 +12,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DISK_BYTES        (3ull << 20)
-#define PEER_DISK_BYTES   (16ull << 20)
-#define FRAME_MAX         1472u
-#define STEPS_MAX         20000u
-#define KIND_AT           6u  /* Of `kind` in the frame header: docs/reference/wire.md. */
-#define FROM_AT           8u  /* Of `from` in the frame header. */
-#define TO_AT             9u  /* Of `to` in the frame header. */
-#define TO_INCARNATION_AT 48u /* Of `to_incarnation` in the frame header. */
-#define PORT              7000u
-#define RETENTION_BYTES   (3ull * SEGMENT_BYTES_MIN)
+constexpr uint64_t DISK_BYTES = 3ull << 20;
+constexpr uint64_t PEER_DISK_BYTES = 16ull << 20;
+constexpr uint32_t FRAME_MAX = 1472;
+constexpr uint32_t STEPS_MAX = 20000;
+constexpr uint32_t KIND_AT = 6; /* Of `kind` in the frame header: docs/reference/wire.md. */
+constexpr uint32_t FROM_AT = 8; /* Of `from` in the frame header. */
+constexpr uint32_t TO_AT = 9;   /* Of `to` in the frame header. */
+constexpr uint32_t TO_INCARNATION_AT = 48; /* Of `to_incarnation` in the frame header. */
+constexpr uint32_t PORT = 7000;
+constexpr uint64_t RETENTION_BYTES = 3ull * SEGMENT_BYTES_MIN;
 /* Limit of frames to one peer in a poll: one drain, and a reply to each received frame. */
-#define PEER_FRAMES_MAX (STREAM_FRAGMENTS_PER_DRAIN + 16u)
+constexpr uint32_t PEER_FRAMES_MAX = STREAM_FRAGMENTS_PER_DRAIN + 16u;
 /* A repeated request gets one reply for each run that holds its records. */
-#define ANSWERS_MAX (SESSION_RUNS_MAX + 1u)
+constexpr uint32_t ANSWERS_MAX = SESSION_RUNS_MAX + 1u;
 
 /* The cluster that brings node 2 into its state. Port 3 belongs to client 0. */
 struct cluster {

@@ -16,15 +16,15 @@
 #include "tests/fuzz/checkpoint.h"
 #include "tests/support/storage/disk_model.h"
 
-#define FUZZ_CLUSTER     0x9f3c0a4e5b6d7788ull
-#define FUZZ_SELF        2u
-#define FUZZ_NODES       3u
-#define FUZZ_CLIENTS     3u
-#define FUZZ_CLIENT_ID   77u /* Of client 0; the other clients have the next ids. */
-#define FUZZ_BURSTS_MAX  64u
-#define FUZZ_ENTRIES_MAX 64u /* The newest known entries of the log. */
-#define FUZZ_KINDS_MAX   64u /* Kinds of frames. */
-#define FUZZ_MS          1000000ull
+constexpr uint64_t FUZZ_CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint32_t FUZZ_SELF = 2;
+constexpr uint32_t FUZZ_NODES = 3;
+constexpr uint32_t FUZZ_CLIENTS = 3;
+constexpr uint32_t FUZZ_CLIENT_ID = 77; /* Of client 0; the other clients have the next ids. */
+constexpr uint32_t FUZZ_BURSTS_MAX = 64;
+constexpr uint32_t FUZZ_ENTRIES_MAX = 64; /* The newest known entries of the log. */
+constexpr uint32_t FUZZ_KINDS_MAX = 64;   /* Kinds of frames. */
+constexpr uint64_t FUZZ_MS = 1'000'000;
 
 enum fuzz_stage {
     FUZZ_FRESH,        /* Formatted and opened; it has not heard of any node. */

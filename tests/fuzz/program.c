@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define ARGUMENTS_MAX 16u
+constexpr uint32_t ARGUMENTS_MAX = 16;
 
 size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t max_size);
 

@@ -16,9 +16,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define INPUT_BYTES_MAX (1u << 20)
-#define ROUNDS_DEFAULT  2000u
-#define CHANGES_MAX     4u
+constexpr uint32_t INPUT_BYTES_MAX = 1u << 20;
+constexpr uint32_t ROUNDS_DEFAULT = 2000;
+constexpr uint32_t CHANGES_MAX = 4;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t max_size);

@@ -8,7 +8,8 @@
 #include "storage/disk.h"
 #include "tests/sim/bounds.h"
 
-#define SIM_PACKET_OVERHEAD_BYTES 66u /* Ethernet with preamble and gap, IPv4 and UDP. */
+/* Ethernet with preamble and gap, IPv4 and UDP. */
+constexpr uint32_t SIM_PACKET_OVERHEAD_BYTES = 66;
 
 /* link.c */
 struct sim_frame {

@@ -5,7 +5,7 @@
 #include "engine/base/prng.h"
 #include "engine/wire/wire.h"
 
-#define NUMBER_LIMIT (1ull << 63)
+constexpr uint64_t NUMBER_LIMIT = 1ull << 63;
 
 /* A random number from `low` to `high`, often a small one. */
 uint64_t number_random(struct prng *prng, uint64_t low, uint64_t high);

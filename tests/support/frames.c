@@ -21,8 +21,8 @@ const enum wire_kind frame_kinds[] = {
     WIRE_READ_RANGE, WIRE_READ_PROOF,     WIRE_PATH,         WIRE_PATH_REPLY,
 };
 const uint32_t frame_kind_count = sizeof frame_kinds / sizeof frame_kinds[0];
-#define FRAME_KIND_AT 6u
-#define FRAME_CRC_AT  16u
+constexpr uint32_t FRAME_KIND_AT = 6;
+constexpr uint32_t FRAME_CRC_AT = 16;
 
 static uint64_t page_aligned(struct prng *prng)
 {

@@ -6,8 +6,8 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
-#define SMALL_DISK_BYTES (8ull << 20)
-#define LARGE_RECORD     60000u
+constexpr uint64_t SMALL_DISK_BYTES = 8ull << 20;
+constexpr uint32_t LARGE_RECORD = 60000;
 
 struct geometry geometry_of(uint64_t disk_bytes);
 struct replica_status status_of(struct world *w, uint32_t node);

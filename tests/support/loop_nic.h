@@ -8,8 +8,8 @@
 
 #include <stdint.h>
 
-#define LOOP_PORTS_MAX  8u
-#define LOOP_FRAMES_MAX 4096u
+constexpr uint32_t LOOP_PORTS_MAX = 8;
+constexpr uint32_t LOOP_FRAMES_MAX = 4096;
 
 struct loop_frame {
     struct nic_address from;

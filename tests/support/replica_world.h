@@ -7,14 +7,14 @@
 #include "storage/disks/disk_memory.h"
 #include "tests/support/loop_nic.h"
 
-#define WORLD_NODES       3u
-#define WORLD_CLUSTER     0x9f3c0a4e5b6d7788ull
-#define WORLD_STEP_NS     10000u
-#define WORLD_MS          1000000u
-#define WORLD_DISK_BYTES  (16ull << 20)
-#define WORLD_DATE_NS     INT64_C(1800000000000000000)
-#define WORLD_CLIENT_ID   77u
-#define WORLD_FIRST_STORE 1000u /* Of node 1. The other nodes have the next ids. */
+constexpr uint32_t WORLD_NODES = 3;
+constexpr uint64_t WORLD_CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint32_t WORLD_STEP_NS = 10000;
+constexpr uint32_t WORLD_MS = 1'000'000;
+constexpr uint64_t WORLD_DISK_BYTES = 16ull << 20;
+constexpr int64_t WORLD_DATE_NS = INT64_C(1800000000000000000);
+constexpr uint32_t WORLD_CLIENT_ID = 77;
+constexpr uint32_t WORLD_FIRST_STORE = 1000; /* Of node 1. The other nodes have the next ids. */
 
 /* A disk that returns no completions while it is held. */
 struct held_disk {

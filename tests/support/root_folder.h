@@ -3,7 +3,9 @@
 #ifndef TESTS_SUPPORT_ROOT_FOLDER_H
 #define TESTS_SUPPORT_ROOT_FOLDER_H
 
-#define ROOT_FOLDER_BYTES 256u
+#include <stdint.h>
+
+constexpr uint32_t ROOT_FOLDER_BYTES = 256;
 
 /* Valid between root_folder_make() and root_folder_remove(). */
 extern char root_folder[ROOT_FOLDER_BYTES];

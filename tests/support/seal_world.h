@@ -10,10 +10,10 @@
 #include "engine/seal/seal.h"
 #include "engine/wire/wire.h"
 
-#define SEAL_WORLD_HOSTS   4u
-#define SEAL_WORLD_NODES   2u
-#define SEAL_WORLD_FRAMES  128u
-#define SEAL_WORLD_CLUSTER 0x9f3c0a4e5b6d7788ull
+constexpr uint32_t SEAL_WORLD_HOSTS = 4;
+constexpr uint32_t SEAL_WORLD_NODES = 2;
+constexpr uint32_t SEAL_WORLD_FRAMES = 128;
+constexpr uint64_t SEAL_WORLD_CLUSTER = 0x9f3c0a4e5b6d7788;
 
 struct datagram {
     struct nic_address from;

@@ -3,11 +3,13 @@
 #ifndef TESTS_SUPPORT_SETTINGS_H
 #define TESTS_SUPPORT_SETTINGS_H
 
-#define CATCHUP_BYTES_PER_S     (64ull << 20)
-#define CATCHUP_BYTES_PER_S_MIN (1ull << 20)
-#define CATCHUP_BYTES_PER_S_MAX (1ull << 40)
-#define RETENTION_AGE_NS_MIN    1000000000ull
-#define SCRUB_BYTES_PER_S       (4ull << 20)
-#define SCRUB_EVERY_NS          3600000000000ull
+#include <stdint.h>
+
+constexpr uint64_t CATCHUP_BYTES_PER_S = 64ull << 20;
+constexpr uint64_t CATCHUP_BYTES_PER_S_MIN = 1ull << 20;
+constexpr uint64_t CATCHUP_BYTES_PER_S_MAX = 1ull << 40;
+constexpr uint64_t RETENTION_AGE_NS_MIN = 1'000'000'000;
+constexpr uint64_t SCRUB_BYTES_PER_S = 4ull << 20;
+constexpr uint64_t SCRUB_EVERY_NS = 3'600'000'000'000;
 
 #endif

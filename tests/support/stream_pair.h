@@ -12,9 +12,9 @@
 
 #include <stdint.h>
 
-#define PAIR_CLUSTER     0x9f3c0a4e5b6d7788ull
-#define PAIR_DISK_BYTES  (16u << 20)
-#define PAIR_START_INDEX 1u
+constexpr uint64_t PAIR_CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint32_t PAIR_DISK_BYTES = 16u << 20;
+constexpr uint32_t PAIR_START_INDEX = 1;
 
 struct pair_side {
     struct pair *pair;

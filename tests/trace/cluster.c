@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define EFFECTS_AT_ONCE 3u /* Small, so that drains end with a full array. */
+constexpr uint32_t EFFECTS_AT_ONCE = 3; /* Small, so that drains end with a full array. */
 
 static void check(const struct cluster *c, bool holds, uint8_t id, const char *what)
 {

@@ -13,12 +13,12 @@
 
 #include <stdint.h>
 
-#define CLUSTER_NODES_MAX          8u
-#define CLUSTER_LOG_MAX            1024u
-#define CLUSTER_PACKETS_MAX        4096u
-#define CLUSTER_CONFIGURATIONS_MAX 128u
-#define CLUSTER_TERMS_MAX          4096u
-#define CLUSTER_STREAM_WINDOW      8u
+constexpr uint32_t CLUSTER_NODES_MAX = 8;
+constexpr uint32_t CLUSTER_LOG_MAX = 1024;
+constexpr uint32_t CLUSTER_PACKETS_MAX = 4096;
+constexpr uint32_t CLUSTER_CONFIGURATIONS_MAX = 128;
+constexpr uint32_t CLUSTER_TERMS_MAX = 4096;
+constexpr uint32_t CLUSTER_STREAM_WINDOW = 8;
 
 struct cluster_entry {
     uint64_t term;

@@ -39,7 +39,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SETTLE_ROUNDS 1000u
+constexpr uint32_t SETTLE_ROUNDS = 1000;
 
 static bool quiet; /* Print only commits, truncations and the end of a joint configuration. */
 

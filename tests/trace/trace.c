@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TEXT_BYTES_MAX (256u * 1024u)
+constexpr uint32_t TEXT_BYTES_MAX = 256u * 1024u;
 
 struct text {
     char bytes[TEXT_BYTES_MAX];

@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-#define TRACE_NODES_MAX 8u /* Node ids below it. */
+constexpr uint32_t TRACE_NODES_MAX = 8; /* Node ids below it. */
 
 /* Add to the output of the current command. */
 [[gnu::format(printf, 1, 2)]] void trace_print(const char *format, ...);

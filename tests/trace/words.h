@@ -5,7 +5,7 @@
 
 #include "tests/trace/cluster.h"
 
-#define WORDS_MAX 24u
+constexpr uint32_t WORDS_MAX = 24;
 
 extern struct cluster cluster;
 extern char *words[WORDS_MAX];

@@ -5,7 +5,7 @@
 #include "engine/base/min_max.h"
 
 /* The wait reaches BACKOFF_MAX_NS after this long without progress. */
-#define OUTAGE_NS (2ull * BACKOFF_MAX_NS)
+constexpr uint64_t OUTAGE_NS = 2ull * BACKOFF_MAX_NS;
 
 void backoff_fail(struct backoff *backoff, uint64_t sent_ns)
 {

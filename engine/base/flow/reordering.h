@@ -13,12 +13,12 @@
 #include <stdint.h>
 
 /* A late frame that arrives in the same poll shows no delay, so it counts as this window. */
-#define REORDERING_MIN_NS 20000u
+constexpr uint32_t REORDERING_MIN_NS = 20000;
 /* The round trip limits the window, because a repair would arrive by then. But the receive queues
  * of a host can reorder frames by this much, also on the shortest path. */
-#define REORDERING_HOST_NS 1000000u
+constexpr uint32_t REORDERING_HOST_NS = 1'000'000;
 /* Without late frames the window halves in this time, so it outlasts the pauses of a light load. */
-#define REORDERING_HALF_LIFE_NS 500000000u
+constexpr uint32_t REORDERING_HALF_LIFE_NS = 500'000'000;
 
 struct reordering {
     uint64_t peak_ns;   /* The window when it was last raised, ... */

@@ -4,7 +4,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/min_max.h"
 
-#define OUTLIER_FACTOR 4u
+constexpr uint32_t OUTLIER_FACTOR = 4;
 
 /* Either end may have been stopped meanwhile, so one sample raises the estimate only so far. Up to
  * `trusted_ns` it always counts in full. */

@@ -6,42 +6,42 @@
 
 /* Loss is heavy from HEAVY_LOSSES frames on, if these are more than one of LOSS_SHARE. Less may be
  * random, and a smaller window would not avoid it. At least RECENT_FRAMES count as recent. */
-#define HEAVY_LOSSES  8u
-#define LOSS_SHARE    20u
-#define RECENT_FRAMES 128u
+constexpr uint32_t HEAVY_LOSSES = 8;
+constexpr uint32_t LOSS_SHARE = 20;
+constexpr uint32_t RECENT_FRAMES = 128;
 
 /* A paced sender that loses more than this is far too fast, and divides its rate. */
-#define OVERRUN_PERCENT 40u
-#define OVERRUN_DIVISOR 8u
+constexpr uint32_t OVERRUN_PERCENT = 40;
+constexpr uint32_t OVERRUN_DIVISOR = 8;
 
 /* Only answers speed a paced sender up, so its slowest rate must bring them soon. It sends a window
  * in PERIOD_MAX_NS, which is the largest request in 0.7 s, or on a long path in PERIOD_MAX_RTTS. */
-#define PERIOD_MAX_NS   50000000u
-#define PERIOD_MAX_RTTS 4u
-#define PERIOD_GROWTH   4u /* The most that one round multiplies it by. */
+constexpr uint32_t PERIOD_MAX_NS = 50'000'000;
+constexpr uint32_t PERIOD_MAX_RTTS = 4;
+constexpr uint32_t PERIOD_GROWTH = 4; /* The most that one round multiplies it by. */
 /* After this many rounds without any loss, each further one doubles a throttled rate. */
-#define THROTTLED_ROUNDS 8u
+constexpr uint32_t THROTTLED_ROUNDS = 8;
 
 /* A round trip shows a queue if it exceeds this multiple of the minimum by WINDOW_QUEUE_NS. A disk
  * needs several writes in flight for its rate, and these wait for each other. On a long path twice
  * the minimum and LONG_QUEUE_NS suffice. */
-#define QUEUE_FACTOR  4u
-#define LONG_QUEUE_NS 50000000u
+constexpr uint32_t QUEUE_FACTOR = 4;
+constexpr uint32_t LONG_QUEUE_NS = 50'000'000;
 
 /* A long round trip may be a slow disk, so it alone leaves a sender this many bytes. */
-#define DELAYED_BYTES_MIN (16u * 1024u)
+constexpr uint32_t DELAYED_BYTES_MIN = 16u * 1024u;
 
 /* After it has shrunk, a window grows by this part in a round. After CAUTIOUS_ROUNDS it is far
  * above the size at which it shrank, so the path has changed, and it grows faster. */
-#define GROWTH_PARTS    8u
-#define CAUTIOUS_ROUNDS 12u
+constexpr uint32_t GROWTH_PARTS = 8;
+constexpr uint32_t CAUTIOUS_ROUNDS = 12;
 /* One answer to a long request counts as at most this many rounds. */
-#define ANSWER_ROUNDS_MAX 16u
+constexpr uint32_t ANSWER_ROUNDS_MAX = 16;
 
 /* Pacing lasts for this many clean rounds. Frames then leave in bursts of at most this size, or of
  * a quarter of the window. */
-#define PACED_ROUNDS    128u
-#define BURST_BYTES_MAX (16u * 1024u)
+constexpr uint32_t PACED_ROUNDS = 128;
+constexpr uint32_t BURST_BYTES_MAX = 16u * 1024u;
 
 static void resize(struct window *window, uint64_t bytes)
 {

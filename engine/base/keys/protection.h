@@ -6,9 +6,11 @@
 #ifndef ENGINE_BASE_KEYS_PROTECTION_H
 #define ENGINE_BASE_KEYS_PROTECTION_H
 
-#define PROTECTION_KEYS 1u
+#include <stdint.h>
+
+constexpr uint32_t PROTECTION_KEYS = 1;
 /* Versions up to 0.9.0 set it together with PROTECTION_KEYS, and only they act on it. */
-#define PROTECTION_ENCRYPTION 2u
-#define PROTECTION_ALL        (PROTECTION_KEYS | PROTECTION_ENCRYPTION)
+constexpr uint32_t PROTECTION_ENCRYPTION = 2;
+constexpr uint32_t PROTECTION_ALL = PROTECTION_KEYS | PROTECTION_ENCRYPTION;
 
 #endif

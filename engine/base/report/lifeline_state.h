@@ -3,8 +3,10 @@
 #ifndef ENGINE_BASE_REPORT_LIFELINE_STATE_H
 #define ENGINE_BASE_REPORT_LIFELINE_STATE_H
 
+#include <stdint.h>
+
 /* The last of two voters cannot be elected, so fewer than these need no lifelines. */
-#define LIFELINE_VOTERS_MIN 3u
+constexpr uint32_t LIFELINE_VOTERS_MIN = 3;
 
 enum lifeline_state {
     LIFELINE_WORKS,

@@ -3,8 +3,9 @@
 
 #include <string.h>
 
-#define FULL_WIDTH_FIRST 0xff01u /* Equivalent to '!'. The others follow in the order of ASCII. */
-#define FULL_WIDTH_LAST  0xff5eu
+/* Equivalent to '!'. The others follow in the order of ASCII. */
+constexpr uint32_t FULL_WIDTH_FIRST = 0xff01;
+constexpr uint32_t FULL_WIDTH_LAST = 0xff5e;
 
 /* Ranges of code points, and the equivalent ASCII character. */
 static const struct {

@@ -11,7 +11,7 @@
 
 #include <stdint.h>
 
-#define ASCII_NONE '\x7f' /* The character has no ASCII equivalent. */
+constexpr int ASCII_NONE = '\x7f'; /* The character has no ASCII equivalent. */
 
 /* The ASCII equivalent of the first character of `text`, or ASCII_NONE. Sets *bytes to the length
  * of that character in `text`, 1 to 4. Every kind of space, also a tab, becomes ' '. `text_bytes` >

@@ -12,15 +12,15 @@
 #include <string.h>
 #include <strings.h>
 
-#define INPUT_BYTES 80u
-#define DIGITS      "0123456789"
-#define NO_DATE     "is no time: give one such as 10min, yesterday, 14:30 or '2026-12-28 14:30 UTC'"
-#define NO_DAY      "names a day or a time of day that does not exist"
-#define AMBIGUOUS   "may begin with the day or the month: write YEAR-MONTH-DAY"
-#define RANGE       "may be a range: give one time, or put a space before its zone"
-#define NO_ZONE     "has an unknown word after its time of day: write a zone as UTC or as -08:00"
-#define NUMBER      "is a bare number: write seconds since 1970 as @SECONDS"
-#define PAST_LIMIT  "is past the limit: times reach from 1970-01-01 to 2262-04-11"
+constexpr uint32_t INPUT_BYTES = 80;
+#define DIGITS     "0123456789"
+#define NO_DATE    "is no time: give one such as 10min, yesterday, 14:30 or '2026-12-28 14:30 UTC'"
+#define NO_DAY     "names a day or a time of day that does not exist"
+#define AMBIGUOUS  "may begin with the day or the month: write YEAR-MONTH-DAY"
+#define RANGE      "may be a range: give one time, or put a space before its zone"
+#define NO_ZONE    "has an unknown word after its time of day: write a zone as UTC or as -08:00"
+#define NUMBER     "is a bare number: write seconds since 1970 as @SECONDS"
+#define PAST_LIMIT "is past the limit: times reach from 1970-01-01 to 2262-04-11"
 
 /* What the text has said so far. */
 struct date {

@@ -16,7 +16,7 @@
 
 #include <stdint.h>
 
-#define DATE_TEXT_BYTES 40u
+constexpr uint32_t DATE_TEXT_BYTES = 40;
 
 /* Set `time_ns` to 1 to TIME_NS_MAX. Returns nullptr, or the rest of a sentence that begins with
  * the text and says what is wrong. Both times count from 1970 UTC. */

@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define NAME_TEXT_BYTES 4112u /* The longest path, with quotes. */
+constexpr uint32_t NAME_TEXT_BYTES = 4112; /* The longest path, with quotes. */
 
 struct name_text {
     char text[NAME_TEXT_BYTES];

@@ -7,9 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FRACTION_DIGITS_MAX 9u  /* Further digits are ignored. */
-#define VALUE_BYTES         64u /* The longest accepted text of one value. */
-#define PLURAL_BYTES_MIN    2u  /* A plural is longer: "hrs" is one of "hr", but "ms" not of "m". */
+constexpr uint32_t FRACTION_DIGITS_MAX = 9; /* Further digits are ignored. */
+constexpr uint32_t VALUE_BYTES = 64;        /* The longest accepted text of one value. */
+/* A plural is longer: "hrs" is one of "hr", but "ms" not of "m". */
+constexpr uint32_t PLURAL_BYTES_MIN = 2;
 
 __extension__ typedef unsigned __int128 uint128;
 

@@ -21,8 +21,8 @@
 
 #include <stdint.h>
 
-#define UNITS_RATE_MAX   UINT64_MAX /* "max" */
-#define UNITS_TEXT_BYTES 32u
+constexpr uint64_t UNITS_RATE_MAX = UINT64_MAX; /* "max" */
+constexpr uint32_t UNITS_TEXT_BYTES = 32;
 
 /* What each parser accepts, for messages. */
 #define UNITS_DURATION_FORM "a number with ns, us, ms, s, min or h, e.g. 15ms"

@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
-#define NS_PER_US  UINT64_C(1000)
-#define NS_PER_MS  UINT64_C(1000000)
-#define NS_PER_SEC UINT64_C(1000000000) /* DPDK's headers define NS_PER_S. */
+constexpr uint64_t NS_PER_US = UINT64_C(1000);
+constexpr uint64_t NS_PER_MS = UINT64_C(1000000);
+constexpr uint64_t NS_PER_SEC = UINT64_C(1000000000); /* DPDK's headers define NS_PER_S. */
 
 #endif

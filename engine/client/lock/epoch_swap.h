@@ -13,7 +13,7 @@
 #include "engine/client/protocol/client.h"
 
 /* The cluster never increments this epoch, so a request that expects it only reads. */
-#define EPOCH_READ UINT32_MAX
+constexpr uint32_t EPOCH_READ = UINT32_MAX;
 
 struct epoch_swap {
     /* Set by the caller, with everything else zero. */

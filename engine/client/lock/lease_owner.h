@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-#define LEASE_CLASSES 61u /* From 100 ms to 100,000 s, ten for each power of ten. */
+constexpr uint32_t LEASE_CLASSES = 61; /* From 100 ms to 100,000 s, ten for each power of ten. */
 
 struct lease_renewal {
     uint32_t lock_epoch;

@@ -15,10 +15,11 @@
 #include <string.h>
 
 /* Limits the load of contenders that poll for a release. It delays no append. */
-#define LOCK_READ_EVERY_NS 50000000u
-#define LOCK_RENEWALS      4u /* In the time of one lease. */
-#define LOCK_MARGIN_PARTS  8u /* A contender waits 1/8 of a lease longer: clock rates differ. */
-#define LOCK_SLOW_MAX      8u
+constexpr uint32_t LOCK_READ_EVERY_NS = 50'000'000;
+constexpr uint32_t LOCK_RENEWALS = 4; /* In the time of one lease. */
+/* A contender waits 1/8 of a lease longer: clock rates differ. */
+constexpr uint32_t LOCK_MARGIN_PARTS = 8;
+constexpr uint32_t LOCK_SLOW_MAX = 8;
 
 static void finish(struct lock *lock, enum lock_end end)
 {

@@ -34,7 +34,7 @@
 
 #define LOCK_PREFIX       "lock:"
 #define LOCK_LEASE_PREFIX "lease:"
-#define LOCK_NAME_MAX     (SESSION_NAME_MAX + 1u - sizeof LOCK_LEASE_PREFIX)
+constexpr uint64_t LOCK_NAME_MAX = SESSION_NAME_MAX + 1u - sizeof LOCK_LEASE_PREFIX;
 
 enum lock_state {
     LOCK_UNUSED, /* The client has never asked for a lock. */

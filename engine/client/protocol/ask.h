@@ -16,10 +16,13 @@
 /* Probes find a lost frame earlier than ASK_RESEND_NS. An election takes longer than
  * ASK_ELECTION_NS unless a lifeline starts it, and a new leader ends that wait. ASK_TIMEOUT_NS
  * allows for seven requests. No append waits for these times. */
-#define ASK_RESEND_NS   100000000u /* After this time, an ask leaves a silent leader. */
-#define ASK_TIMEOUT_NS  500000000u /* The usual time after which a node counts as silent. */
-#define ASK_COMMIT_NS   1000000u   /* The interval of repeats while the leader works. */
-#define ASK_ELECTION_NS 20000000u  /* The interval of repeats while no leader is known. */
+/* After this time, an ask leaves a silent leader. */
+constexpr uint32_t ASK_RESEND_NS = 100'000'000;
+/* The usual time after which a node counts as silent. */
+constexpr uint32_t ASK_TIMEOUT_NS = 500'000'000;
+constexpr uint32_t ASK_COMMIT_NS = 1'000'000; /* The interval of repeats while the leader works. */
+/* The interval of repeats while no leader is known. */
+constexpr uint32_t ASK_ELECTION_NS = 20'000'000;
 
 struct ask_target {
     struct client *client;

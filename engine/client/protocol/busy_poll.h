@@ -12,15 +12,16 @@
 
 #include <stdint.h>
 
-#define BUSY_POLL_NS          100000u /* A client polls at most this long in one wait. */
-#define BUSY_POLL_SHORT_WAITS 8u      /* Polling begins after this many shorter waits in a row. */
+constexpr uint32_t BUSY_POLL_NS = 100'000; /* A client polls at most this long in one wait. */
+/* Polling begins after this many shorter waits in a row. */
+constexpr uint32_t BUSY_POLL_SHORT_WAITS = 8;
 
 /* A failed attempt doubles the backoff, and BUSY_POLL_HITS hits in a row halve it. Another thread
  * may keep the CPU for a whole time slice, so the backoff is then a multiple of the wait. */
-#define BUSY_POLL_PREEMPTED_FACTOR 64u
-#define BUSY_POLL_BACKOFF_MIN_NS   250000u
-#define BUSY_POLL_BACKOFF_MAX_NS   256000000u
-#define BUSY_POLL_HITS             64u
+constexpr uint32_t BUSY_POLL_PREEMPTED_FACTOR = 64;
+constexpr uint32_t BUSY_POLL_BACKOFF_MIN_NS = 250'000;
+constexpr uint32_t BUSY_POLL_BACKOFF_MAX_NS = 256'000'000;
+constexpr uint32_t BUSY_POLL_HITS = 64;
 
 enum busy_poll_result {
     BUSY_POLL_UNTRIED,   /* The client slept at once. */

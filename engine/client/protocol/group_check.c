@@ -6,7 +6,7 @@
 #include "engine/config/config.h"
 
 /* Early enough that no request waits for the answer. */
-#define GROUPS_RENEWAL_NS (GROUPS_VALID_NS / 2)
+constexpr uint32_t GROUPS_RENEWAL_NS = GROUPS_VALID_NS / 2;
 
 static_assert(GROUPS_MAX <= 64, "each number has a bit");
 

@@ -22,7 +22,7 @@
 #include "engine/client/protocol/answers.h"
 
 /* Less than the 3 s after which a majority may begin a new group. */
-#define GROUPS_VALID_NS 2000000000u
+constexpr uint32_t GROUPS_VALID_NS = 2'000'000'000;
 
 /* What some nodes have reported about their groups. */
 struct group_tally {

@@ -8,13 +8,13 @@
 /* With SPACED_REQUESTS or more in flight, a request that is not full waits 1/SPACED_PARTS of a
  * round trip after the previous one. Otherwise single records would use up the session's requests,
  * and later records would wait for a commit. */
-#define SPACED_REQUESTS (SESSION_REQUESTS_MAX / 2)
-#define SPACED_PARTS    (SESSION_REQUESTS_MAX - 2)
+constexpr uint32_t SPACED_REQUESTS = SESSION_REQUESTS_MAX / 2;
+constexpr uint32_t SPACED_PARTS = SESSION_REQUESTS_MAX - 2;
 
 /* The delay shrinks by 1/FADE_ANSWER_PARTS with each prompt answer, and by 1/FADE_TIME_PARTS of the
  * time that passes. */
-#define FADE_ANSWER_PARTS 8u
-#define FADE_TIME_PARTS   4u
+constexpr uint32_t FADE_ANSWER_PARTS = 8;
+constexpr uint32_t FADE_TIME_PARTS = 4;
 
 void send_control_init(struct send_control *control,
                        uint32_t bytes_min,

@@ -9,10 +9,10 @@
 
 #include "engine/client/protocol/ask.h"
 
-#define SURVEY_NODES_MAX (2u * NODES_MAX) /* The nodes of the file, and the members. */
+constexpr uint32_t SURVEY_NODES_MAX = 2u * NODES_MAX; /* The nodes of the file, and the members. */
 
 /* The most by which a survey exceeds its timeout, to ask new members or to choose a log. */
-#define SURVEY_EXTRA_NS (3ull * IDENTITY_PATIENCE_NS)
+constexpr uint64_t SURVEY_EXTRA_NS = 3ull * IDENTITY_PATIENCE_NS;
 
 struct survey_answer {
     struct ask ask; /* Targets the node. The other members are valid once it is ASK_ANSWERED. */

@@ -312,7 +312,8 @@ void unavailable_explain(const struct config *config,
                   "the leader has opened no session within %s: it is overloaded, or all of its "
                   "sessions without a name were used in the last %llu s. Wait longer, or name the "
                   "session. Logs of 32 MiB have room for %u of them instead of %u",
-                  waited, SESSION_IDLE_NS / 1000000000, SESSIONS_UNNAMED_MAX, SESSIONS_UNNAMED_MIN);
+                  waited, (unsigned long long)(SESSION_IDLE_NS / 1'000'000'000),
+                  SESSIONS_UNNAMED_MAX, SESSIONS_UNNAMED_MIN);
     } else {
         explain_replies(config, path, unavailable, addresses, fault);
     }

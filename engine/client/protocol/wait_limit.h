@@ -18,8 +18,8 @@
 
 #include <stdint.h>
 
-#define WAIT_STEPS       16u
-#define WAIT_STEP_MIN_NS 4000000u /* Because poll(2) waits for whole milliseconds. */
+constexpr uint32_t WAIT_STEPS = 16;
+constexpr uint32_t WAIT_STEP_MIN_NS = 4'000'000; /* Because poll(2) waits for whole milliseconds. */
 
 struct wait_limit {
     uint64_t limit_ns;

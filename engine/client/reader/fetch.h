@@ -25,7 +25,7 @@
 #include "engine/client/protocol/wait_limit.h"
 #include "engine/client/reader/read_source.h"
 
-#define FETCH_NO_END UINT64_MAX
+constexpr uint64_t FETCH_NO_END = UINT64_MAX;
 
 /* A committed record. `payload` is valid only during the callback. */
 struct fetch_record {

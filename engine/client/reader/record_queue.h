@@ -10,8 +10,8 @@
 #include "engine/client/thole.h"
 
 /* With this much the queue is full. It has room for one more batch. */
-#define QUEUE_FULL_RECORDS 512u
-#define QUEUE_FULL_BYTES   65536u
+constexpr uint32_t QUEUE_FULL_RECORDS = 512;
+constexpr uint32_t QUEUE_FULL_BYTES = 65536;
 
 /* The memory of a queue that takes large batches. */
 struct large_queue {

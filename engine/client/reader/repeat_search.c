@@ -8,10 +8,10 @@
 
 /* After this many recovered records in a row, the repeats have left the trimmed ones behind. Fewer
  * could be another writer's, like the heading of a file. */
-#define FOUND_COUNT_MIN 8u
+constexpr uint32_t FOUND_COUNT_MIN = 8;
 
 /* Each miss costs a pass over the recovered records, so the search gives up after this many. */
-#define MISSED_COUNT_MAX 4u
+constexpr uint32_t MISSED_COUNT_MAX = 4;
 
 static const struct repeat_result uncompared = {REPEAT_UNCOMPARED, false, THOLE_NO_OFFSET};
 

@@ -40,7 +40,7 @@ struct repeat_result {
 
 /* The checksums of the first recovered records of a trimmed log, as a hash table. It shows without
  * a further pass where the repeats reach the records that the log still has. */
-#define REPEAT_INDEX_RECORDS 65536u
+constexpr uint32_t REPEAT_INDEX_RECORDS = 65536;
 struct repeat_index {
     struct repeat_index_slot {
         uint32_t crc;

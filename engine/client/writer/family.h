@@ -13,7 +13,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#define FAMILY_CLAIMS 255u /* They fill a page. */
+constexpr uint32_t FAMILY_CLAIMS = 255; /* They fill a page. */
 
 struct family_claim {
     uint64_t owner;

@@ -13,8 +13,8 @@
 #include <stdio.h>
 
 /* After a burst of this many reports, one follows in each interval. A report has up to 5 lines. */
-#define LEADER_REPORT_BURST       10u
-#define LEADER_REPORT_INTERVAL_NS 3000000000ull
+constexpr uint32_t LEADER_REPORT_BURST = 10;
+constexpr uint64_t LEADER_REPORT_INTERVAL_NS = 3'000'000'000;
 
 struct leader_sample {
     uint8_t leader; /* RAFT_NO_NODE: unknown. */

@@ -3,7 +3,7 @@
 
 /* For the report of a group whose disk blocks its thread, and again for a voter that lags. The
  * leader still serves meanwhile. */
-#define SUCCESSOR_WAIT_NS 500000000u
+constexpr uint32_t SUCCESSOR_WAIT_NS = 500'000'000;
 
 static_assert(GROUPS_MAX <= 64, "a set of groups fits into 64 bits");
 

@@ -4,8 +4,8 @@
 #include "engine/base/min_max.h"
 #include "engine/node/lifeline/tcp.h"
 
-#define BURST_ATTEMPTS_MAX 16u      /* Within CONNECTOR_RETRY_NS. */
-#define PATIENCE_MIN_NS    2000000u /* Beside two round trips. */
+constexpr uint32_t BURST_ATTEMPTS_MAX = 16;     /* Within CONNECTOR_RETRY_NS. */
+constexpr uint32_t PATIENCE_MIN_NS = 2'000'000; /* Beside two round trips. */
 
 void connector_init(struct lifeline_connector *connector, struct ip_address own)
 {

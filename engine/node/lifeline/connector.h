@@ -10,11 +10,11 @@
 #include "net/nic.h"
 
 /* The wait for a greeting, and the time between two attempts that fail. */
-#define CONNECTOR_RETRY_NS 1000000000ull
+constexpr uint64_t CONNECTOR_RETRY_NS = 1'000'000'000;
 
 /* A connection without the greeting may occupy another program. Each doubles the pause before the
  * next attempt, up to this. */
-#define CONNECTOR_PAUSE_MAX_NS (60 * CONNECTOR_RETRY_NS)
+constexpr uint64_t CONNECTOR_PAUSE_MAX_NS = 60 * CONNECTOR_RETRY_NS;
 
 struct lifeline_connector {
     struct ip_address own;

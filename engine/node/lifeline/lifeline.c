@@ -16,7 +16,7 @@
 enum { FD_WAKE, FD_CONNECTOR, FD_LISTENER, FD_COUNT = FD_LISTENER + LISTENER_FDS };
 
 /* Also the loop's descriptor, and a connection that has no slot yet. */
-#define DESCRIPTORS_MAX (FD_COUNT + 2)
+constexpr int DESCRIPTORS_MAX = FD_COUNT + 2;
 
 /* It distinguishes the node from other programs on its port, and does not reveal the cluster id. */
 static uint64_t greeting_of(const struct lifeline *line, uint8_t node)

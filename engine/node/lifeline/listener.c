@@ -12,12 +12,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BACKLOG      128
+constexpr int BACKLOG = 128;
 #define STATE_LISTEN "0A" /* In the tables of /proc/net. */
 
 /* The kernel may still be closing the descriptors of the node's previous process. */
-#define PREDECESSOR_LOOKS   10u
-#define PREDECESSOR_LOOK_NS 25000000u
+constexpr uint32_t PREDECESSOR_LOOKS = 10;
+constexpr uint32_t PREDECESSOR_LOOK_NS = 25'000'000;
 
 static int find_fd_min(void)
 {

@@ -18,8 +18,8 @@
 #include <stdatomic.h>
 
 /* One more than all other members need, so there is always a surplus one to close. */
-#define LISTENER_CONNECTIONS_MAX NODES_MAX
-#define LISTENER_FDS             (1 + LISTENER_CONNECTIONS_MAX)
+constexpr uint32_t LISTENER_CONNECTIONS_MAX = NODES_MAX;
+constexpr uint32_t LISTENER_FDS = 1 + LISTENER_CONNECTIONS_MAX;
 
 struct listener_connection {
     _Atomic int fd; /* -1: the slot is free. */

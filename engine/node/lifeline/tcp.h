@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 /* Keepalives hold the state of firewalls and NATs, and end the connection to a dead machine. */
-#define TCP_KEEPALIVE_S      10
-#define TCP_KEEPALIVE_PROBES 3
+constexpr int TCP_KEEPALIVE_S = 10;
+constexpr int TCP_KEEPALIVE_PROBES = 3;
 
 static inline void tcp_set(int fd, int level, int option, int value)
 {

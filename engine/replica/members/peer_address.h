@@ -5,10 +5,11 @@
 
 #include "engine/replica/replica.h"
 
-#define REPLICA_REACH_NS 1000000000u /* A leader hears every follower many times in this. */
+/* A leader hears every follower many times in this. */
+constexpr uint32_t REPLICA_REACH_NS = 1'000'000'000;
 
 /* Name servers may repeat an old address for this long, as that of Kubernetes does. */
-#define REPLICA_STALE_NAME_NS 30000000000ull
+constexpr uint64_t REPLICA_STALE_NAME_NS = 30'000'000'000;
 
 /* Whether the address that a replica has for a peer is right. */
 enum replica_reach {

@@ -5,7 +5,7 @@
 #include "engine/replica/proposals/proposals.h"
 
 /* No-ops leave room for a trim and a client entry. */
-#define UNCOMMITTED_NOOPS_MAX 14u
+constexpr uint32_t UNCOMMITTED_NOOPS_MAX = 14;
 static_assert(UNCOMMITTED_NOOPS_MAX + UNCOMMITTED_SPARE <= UNCOMMITTED_CLIENT_MAX);
 
 /* A transfer of leadership that waits until its target is ready. */

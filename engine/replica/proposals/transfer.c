@@ -11,10 +11,10 @@
 
 /* A round lasts this part of the shortest election timeout. The target needs several such times to
  * take over: for the entries that it lacks, for its vote, and for its first entry. */
-#define ROUND_PARTS 4u
+constexpr uint32_t ROUND_PARTS = 4;
 
 /* A command repeats its request within this time. */
-#define TRANSFER_REPEAT_NS 1000000000u
+constexpr uint32_t TRANSFER_REPEAT_NS = 1'000'000'000;
 
 static void begin_round(struct replica *r)
 {

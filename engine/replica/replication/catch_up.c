@@ -14,22 +14,22 @@
 #include <string.h>
 
 /* The log grows by up to a pipeline at once. */
-#define GROWTH_BYTES_MAX (UNCOMMITTED_CLIENT_MAX * ENTRY_BYTES_MAX)
+constexpr uint32_t GROWTH_BYTES_MAX = UNCOMMITTED_CLIENT_MAX * ENTRY_BYTES_MAX;
 
 /* A voter gains if it gets the growth of the log, and 1/GAIN_PARTS more. */
-#define GAIN_PARTS 16u
+constexpr uint32_t GAIN_PARTS = 16;
 /* With priority it claims this part. Writers keep two fifths of a disk. */
-#define PRIORITY_GAIN_PARTS 2u
+constexpr uint32_t PRIORITY_GAIN_PARTS = 2;
 
 /* A priority ends when the log has grown by this much, and writers have not had to give way. */
-#define PRIORITY_BYTES (4u * CATCHUP_DEFICIT_BYTES)
+constexpr uint32_t PRIORITY_BYTES = 4u * CATCHUP_DEFICIT_BYTES;
 
 /* While the stream and commits share a queue, 1/QUEUED_PARTS of the rate applies. A delay below
  * QUEUE_MIN_NS may come from a scheduler. The path may also have become slower, so base_ns then
  * doubles in about BASE_RISE_BYTES. */
-#define QUEUED_PARTS    16u
-#define QUEUE_MIN_NS    NS_PER_MS
-#define BASE_RISE_BYTES (64u * 1024u * 1024u)
+constexpr uint32_t QUEUED_PARTS = 16;
+constexpr uint64_t QUEUE_MIN_NS = NS_PER_MS;
+constexpr uint32_t BASE_RISE_BYTES = 64u * 1024u * 1024u;
 
 /* Whether the next entry is exempt from the rate limit. That holds if appends wait for this
  * follower or give way to it. It also holds if the leader has nothing to commit, but only while

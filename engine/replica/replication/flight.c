@@ -13,7 +13,7 @@
 
 /* While the window limits the stream, or gaps are open, the leader requests this many ACKs per
  * window. */
-#define ASK_PARTS 4u
+constexpr uint32_t ASK_PARTS = 4;
 
 void flight_begin(struct stream_out *out)
 {

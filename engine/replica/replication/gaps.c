@@ -15,8 +15,8 @@
 
 /* A follower does not know the round trip, which limits a reordering window, and assumes a long
  * one. If the path is shorter, the leader's polls show that: so many in a row end the wait. */
-#define ASSUMED_TRIP_NS 25000000u
-#define IMPATIENT_POLLS 2u
+constexpr uint32_t ASSUMED_TRIP_NS = 25'000'000;
+constexpr uint32_t IMPATIENT_POLLS = 2;
 
 void gaps_forget(struct stream_in *in)
 {

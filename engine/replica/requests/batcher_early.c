@@ -10,7 +10,7 @@
 
 /* Nodes whose disks stall may end without their writes. So early replies stay within this time of
  * the oldest uncommitted entry. A healthy disk needs a fraction of it. */
-#define EARLY_LEAD_NS (20 * NS_PER_MS)
+constexpr uint64_t EARLY_LEAD_NS = 20 * NS_PER_MS;
 
 uint64_t batcher_early_index(const struct batcher *batcher, const struct replica_context *context)
 {

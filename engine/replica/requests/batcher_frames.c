@@ -16,7 +16,7 @@
 #include <string.h>
 
 /* A request of this size fits beside each portion of a large batch. */
-#define PASSING_BYTES_MAX (REQUEST_BYTES_MAX - PORTION_BODY_BYTES_MAX)
+constexpr uint32_t PASSING_BYTES_MAX = REQUEST_BYTES_MAX - PORTION_BODY_BYTES_MAX;
 
 enum order {
     ORDER_NEXT,    /* The request has the next record of its session, or has no session. */

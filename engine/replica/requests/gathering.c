@@ -8,25 +8,25 @@
 
 /* Any other round lowers the trust by TRUST_LOSS. So chance does not begin the gathering, and two
  * odd rounds do not end it. */
-#define TRUST_MAX  16u
-#define TRUST_LOSS 3u
+constexpr uint32_t TRUST_MAX = 16;
+constexpr uint32_t TRUST_LOSS = 3;
 
 /* The clients have one turn to come back, and each next one at most this part of a turn. The first
  * one may take all of a short turn. */
-#define GAP_PARTS 2u
+constexpr uint32_t GAP_PARTS = 2;
 
 /* A record may wait this many turns behind uncommitted entries anyway, so no longer for clients. */
-#define HOLD_TURNS_MAX 2u
+constexpr uint32_t HOLD_TURNS_MAX = 2;
 
 /* With a shorter turn, clients need much of it to come back. Their groups then drift apart, and
  * look like an open loop. Only a trial of the gathering shows the difference. */
-#define SHORT_TURN_NS NS_PER_MS
+constexpr uint64_t SHORT_TURN_NS = NS_PER_MS;
 
 /* The rounds between two trials. Each trial lengthens the pause, and each gathered round shortens
  * it. So an open loop soon has fewer trials than its p99.9 would show. */
-#define TRIAL_PAUSE_MIN    32u
-#define TRIAL_PAUSE_MAX    8192u
-#define TRIAL_PAUSE_GROWTH 4u
+constexpr uint32_t TRIAL_PAUSE_MIN = 32;
+constexpr uint32_t TRIAL_PAUSE_MAX = 8192;
+constexpr uint32_t TRIAL_PAUSE_GROWTH = 4;
 
 uint64_t gathering_due_ns(const struct gathering *gathering, uint64_t opened_ns)
 {

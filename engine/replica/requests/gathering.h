@@ -15,7 +15,7 @@
 
 /* The trust rises by one with each round of waiting clients. The gate gathers from this value on.
  */
-#define GATHERING_TRUST_NEEDED 10u
+constexpr uint32_t GATHERING_TRUST_NEEDED = 10;
 
 /* All zero at the beginning. */
 struct gathering {

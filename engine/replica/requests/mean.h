@@ -4,7 +4,7 @@
 
 #include "engine/base/min_max.h"
 
-#define MEAN_PARTS 16u /* The weight of a sample in a mean is 1/MEAN_PARTS. */
+constexpr uint32_t MEAN_PARTS = 16; /* The weight of a sample in a mean is 1/MEAN_PARTS. */
 
 /* A sample counts as at most twice the mean, or one stall would excuse the waits that follow. A
  * mean of 0 has no sample yet. */

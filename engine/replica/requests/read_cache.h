@@ -18,7 +18,7 @@
 
 #include <stdint.h>
 
-#define READ_CACHE_IOS (READ_BLOCKS + READ_SEARCHES)
+constexpr uint32_t READ_CACHE_IOS = READ_BLOCKS + READ_SEARCHES;
 
 enum read_io_state {
     READ_IO_FREE,

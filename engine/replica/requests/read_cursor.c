@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* A header, a time and the shortest part of a record. */
-#define PART_BYTES_MIN (RECORD_HEADER_BYTES + 16u)
+constexpr uint32_t PART_BYTES_MIN = RECORD_HEADER_BYTES + 16u;
 static_assert(PART_BYTES_MIN == WIRE_STREAM_PADDING_BYTES, "less than that is padding");
 
 /* One call of read_cursor_pack(). */

@@ -9,7 +9,7 @@
 
 #include "engine/base/min_max.h"
 
-#define PACE_FACTOR 2u
+constexpr uint32_t PACE_FACTOR = 2;
 
 void reader_end(struct reader *reader, struct active_read *read)
 {

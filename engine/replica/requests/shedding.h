@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 /* Fewer frames in a row show no full queue, however long the node has needed for them. */
-#define SHEDDING_FRAMES_MIN 1024u
+constexpr uint32_t SHEDDING_FRAMES_MIN = 1024;
 
 /* It begins with zeros. */
 struct shedding {

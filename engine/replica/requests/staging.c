@@ -3,13 +3,13 @@
 
 #include <string.h>
 
-#define BUCKET_BITS 11u
+constexpr uint32_t BUCKET_BITS = 11;
 
 /* Bounds the search in a bucket. A client of the library has at most SESSION_REQUESTS_MAX
  * requests. */
-#define BUCKET_REQUESTS_MAX 128u
+constexpr uint32_t BUCKET_REQUESTS_MAX = 128;
 
-#define SLOT_BYTES_MIN FRAME_BYTES_USUAL
+constexpr uint32_t SLOT_BYTES_MIN = FRAME_BYTES_USUAL;
 static_assert(sizeof(struct wire_frame) <= SLOT_BYTES_MIN, "an OPEN fits the smallest slot");
 
 static const struct {

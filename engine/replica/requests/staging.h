@@ -28,7 +28,8 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#define STAGING_SIZES 5u /* Of slots. Longer requests cannot use up the slots of shorter ones. */
+/* Of slots. Longer requests cannot use up the slots of shorter ones. */
+constexpr uint32_t STAGING_SIZES = 5;
 
 /* The head of a request, and its sender. */
 struct client_request {

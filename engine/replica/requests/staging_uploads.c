@@ -7,10 +7,10 @@
 #include <string.h>
 
 /* Bounds one call, because hundreds of senders may have died together. */
-#define DEPARTURES_MAX 64u
+constexpr uint32_t DEPARTURES_MAX = 64;
 
 /* A sender is silent after this many times its longest pause. */
-#define SILENT_PAUSES 4u
+constexpr uint32_t SILENT_PAUSES = 4;
 
 static bool is_silent(const struct staging_request *staged, uint64_t least_ns, uint64_t now_ns)
 {

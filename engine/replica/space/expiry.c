@@ -18,13 +18,13 @@
 /* While records wait to expire, a change of leader sets the retention clock back by at most this
  * part of the age, and at most by this time. The time does not apply to a full log, whose
  * reserve has room for only a few no-ops. */
-#define UNSTORED_SHARE  8u
-#define UNSTORED_NS_MAX 3600000000000ull
+constexpr uint32_t UNSTORED_SHARE = 8;
+constexpr uint64_t UNSTORED_NS_MAX = 3'600'000'000'000;
 
 /* No-ops must leave room for records. So a peer's larger segment is filled only up to these parts
  * of the retention and of the smallest log. */
-#define FILL_RETENTION_SHARE 2u
-#define FILL_RING_SHARE      3u
+constexpr uint32_t FILL_RETENTION_SHARE = 2;
+constexpr uint32_t FILL_RING_SHARE = 3;
 
 /* ---- What is old. ---- */
 

@@ -13,8 +13,8 @@ struct trim_request {
     bool is_of_retention;   /* It must not pass a hold. */
 };
 
-#define EXPIRY_MARKS_PER_AGE 16u
-#define EXPIRY_MARKS_MAX     (EXPIRY_MARKS_PER_AGE + 2u)
+constexpr uint32_t EXPIRY_MARKS_PER_AGE = 16;
+constexpr uint32_t EXPIRY_MARKS_MAX = EXPIRY_MARKS_PER_AGE + 2u;
 
 /* How far the log was committed at a monotonic time. */
 struct expiry_mark {

@@ -4,7 +4,7 @@
 #include "engine/base/assert.h"
 
 /* A bulk writer finds the size of a small buffer by losing a few frames. */
-#define RECEIVED_PER_LOST 16u
+constexpr uint32_t RECEIVED_PER_LOST = 16;
 
 void overload_step(struct overload *overload, uint64_t now_ns, struct overload_counts counts)
 {

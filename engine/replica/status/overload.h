@@ -9,8 +9,8 @@
 
 #include <stdint.h>
 
-#define OVERLOAD_INTERVAL_NS 250000000u
-#define OVERLOAD_INTERVALS   12u
+constexpr uint32_t OVERLOAD_INTERVAL_NS = 250'000'000;
+constexpr uint32_t OVERLOAD_INTERVALS = 12;
 
 /* Counted since the start. */
 struct overload_counts {

@@ -8,8 +8,9 @@
 
 #include "engine/base/min_max.h"
 
-#define SEEKER_NS    (3ull * BACKOFF_MAX_NS) /* A client that still waits asks again sooner. */
-#define SEEKER_SLOTS 8u                      /* In which one client may be. */
+/* A client that still waits asks again sooner. */
+constexpr uint64_t SEEKER_NS = 3ull * BACKOFF_MAX_NS;
+constexpr uint32_t SEEKER_SLOTS = 8; /* In which one client may be. */
 
 /* The client's slot, or else the one with the oldest request. */
 static uint32_t find_slot(const struct seeker *seekers, uint64_t incarnation)

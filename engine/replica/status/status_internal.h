@@ -9,7 +9,7 @@
 #include "engine/wire/stats_latency.h"
 
 /* Entries whose stages are timed: more than can be uncommitted. */
-#define STAGE_ENTRIES 64u
+constexpr uint32_t STAGE_ENTRIES = 64;
 
 /* When an entry reached the end of each stage; 0: not yet. */
 struct stage_times {
@@ -18,7 +18,7 @@ struct stage_times {
     uint64_t end_ns[STAGE_COUNT];
 };
 
-#define PENDING_LISTS_MAX 64u
+constexpr uint32_t PENDING_LISTS_MAX = 64;
 
 /* A SESSIONS or POSITION that waits until a quorum has confirmed the leadership. */
 struct pending_list {
@@ -28,7 +28,7 @@ struct pending_list {
     struct nic_address from;
 };
 
-#define SEEKERS_MAX 2048u
+constexpr uint32_t SEEKERS_MAX = 2048;
 
 /* The latest STATUS or MEMBERS of a client. */
 struct seeker {

@@ -28,7 +28,7 @@ struct checkpoint_summary {
 };
 static_assert(sizeof(struct checkpoint_summary) == 104, "no padding in the summary");
 
-#define CHECKPOINT_ROW_BYTES 32u
+constexpr uint32_t CHECKPOINT_ROW_BYTES = 32;
 
 static_assert(sizeof(struct log_cursor) == CHECKPOINT_ROW_BYTES, "a row of the index");
 static_assert(sizeof(struct log_start) == CHECKPOINT_ROW_BYTES, "a row of the boundaries");

@@ -14,14 +14,14 @@
 #include <string.h>
 
 /* A slice ends when it has saved this many bytes, which takes about 10 us. */
-#define CHECKPOINT_SLICE_BYTES (16u * 1024u)
+constexpr uint32_t CHECKPOINT_SLICE_BYTES = 16u * 1024u;
 /* Other work counts as the bytes that take as long. */
-#define ROW_WORK_BYTES  (3u * CHECKPOINT_ROW_BYTES)
-#define CRC_WORK_BYTES  (PAGE_BYTES / 4u)
-#define PAGE_WORK_BYTES 8u /* To find that the CRC of a page is known. */
+constexpr uint32_t ROW_WORK_BYTES = 3u * CHECKPOINT_ROW_BYTES;
+constexpr uint32_t CRC_WORK_BYTES = PAGE_BYTES / 4u;
+constexpr uint32_t PAGE_WORK_BYTES = 8; /* To find that the CRC of a page is known. */
 
-#define RECENT_ROWS_MAX         1024u
-#define SAVED_SESSION_BYTES_MAX (sizeof(uint64_t) + SESSION_BYTES_MAX)
+constexpr uint32_t RECENT_ROWS_MAX = 1024;
+constexpr uint64_t SAVED_SESSION_BYTES_MAX = sizeof(uint64_t) + SESSION_BYTES_MAX;
 /* The most bytes of a state without its terms and sessions. */
 #define STATE_BASE_BYTES_MAX                                                                       \
     (sizeof(struct checkpoint_summary) + REPLICATED_CONFIGURATIONS_MAX * CONFIGURATION_BYTES_MAX + \

@@ -3,25 +3,25 @@
 
 #include <string.h>
 
-#define DEPTH_BYTES_MAX (READ_CHUNKS * READ_CHUNK_BYTES)
+constexpr uint32_t DEPTH_BYTES_MAX = READ_CHUNKS * READ_CHUNK_BYTES;
 
 /* A read moves the depth by 1/DEPTH_PARTS of its bytes, so a round of reads by that part of it. */
-#define DEPTH_PARTS 2u
+constexpr uint32_t DEPTH_PARTS = 2;
 
 /* A read may queue for base_ns, or for 1/WRITERS_PARTS of it while writers queue too. */
-#define WRITERS_PARTS 4u
+constexpr uint32_t WRITERS_PARTS = 4;
 
 /* One read moves base_ns by these parts of the difference. A plain minimum would take the spread
  * of a volume's times for a queue. */
-#define BASE_FALL_PARTS 4u
-#define BASE_RISE_PARTS 16u
+constexpr uint32_t BASE_FALL_PARTS = 4;
+constexpr uint32_t BASE_RISE_PARTS = 16;
 
 /* A chunk that no request has wanted for this many times base_ns may be replaced. Its reader has
  * left, or is too slow to need it. */
-#define CHUNK_HOLD_BASES 8u
+constexpr uint32_t CHUNK_HOLD_BASES = 8;
 
 /* Preferred requests get this many bytes for each byte of the others. */
-#define CLAIM_FACTOR 4u
+constexpr uint32_t CLAIM_FACTOR = 4;
 
 uint64_t read_ahead_memory_bytes(void)
 {

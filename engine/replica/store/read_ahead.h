@@ -19,8 +19,8 @@
 #include "engine/replica/context/replica_context.h"
 
 /* The cookies of disk reads number the requests, and then the chunks. */
-#define READ_AHEAD_REQUESTS (PEERS_MAX + READ_BLOCKS + READ_SEARCHES)
-#define READ_AHEAD_COOKIES  (READ_AHEAD_REQUESTS + READ_CHUNKS)
+constexpr uint32_t READ_AHEAD_REQUESTS = PEERS_MAX + READ_BLOCKS + READ_SEARCHES;
+constexpr uint32_t READ_AHEAD_COOKIES = READ_AHEAD_REQUESTS + READ_CHUNKS;
 
 /* The positions [begin, end) of the log, and the place for the byte at `begin`. */
 struct read_span {

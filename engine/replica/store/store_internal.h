@@ -8,7 +8,7 @@
 #include "engine/replica/store/store.h"
 
 /* The wal returns this number when the scrubber's read ends. */
-#define REPLICA_SCRUB_COOKIE (READ_AHEAD_COOKIES + REPAIR_READS)
+constexpr uint32_t REPLICA_SCRUB_COOKIE = READ_AHEAD_COOKIES + REPAIR_READS;
 
 /* The snapshot that a leader sends; see snapshot_out.c. */
 struct snapshot_out {

@@ -17,7 +17,7 @@
 
 #include <stdio.h>
 
-#define PAUSE_NS 50000000u /* Between two examinations. */
+constexpr uint32_t PAUSE_NS = 50'000'000; /* Between two examinations. */
 
 struct node_check {
     uint8_t node;

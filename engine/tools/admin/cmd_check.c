@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-#define PAUSE_NS 50000000u /* Between two examinations. */
+constexpr uint32_t PAUSE_NS = 50'000'000; /* Between two examinations. */
 
 struct check {
     struct cluster_flags flags;

@@ -19,10 +19,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PAUSE_FIRST_NS 250000000ull /* Between two attempts. It doubles. */
-#define PAUSE_LAST_NS  4000000000ull
-#define PROGRESS_NS    10000000000ull /* An attempt ends if the learner makes none for this long. */
-#define QUIET_NS       10000000000ull /* A usual start has no leader at first, which is no news. */
+constexpr uint64_t PAUSE_FIRST_NS = 250'000'000; /* Between two attempts. It doubles. */
+constexpr uint64_t PAUSE_LAST_NS = 4'000'000'000;
+/* An attempt ends if the learner makes none for this long. */
+constexpr uint64_t PROGRESS_NS = 10'000'000'000;
+/* A usual start has no leader at first, which is no news. */
+constexpr uint64_t QUIET_NS = 10'000'000'000;
 
 struct group_join {
     bool is_done;

@@ -11,10 +11,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define STEP_QUERY_NS  200000000u
-#define STEP_PAUSE_NS  10000000u
-#define STEP_LEADER_NS 2000000000ull  /* Besides some election timeouts. */
-#define STEP_COMMIT_NS 10000000000ull /* For a change that a leader has accepted. */
+constexpr uint32_t STEP_QUERY_NS = 200'000'000;
+constexpr uint32_t STEP_PAUSE_NS = 10'000'000;
+constexpr uint64_t STEP_LEADER_NS = 2'000'000'000;  /* Besides some election timeouts. */
+constexpr uint64_t STEP_COMMIT_NS = 10'000'000'000; /* For a change that a leader has accepted. */
 
 static uint64_t waited_ns(struct member_steps *steps)
 {

@@ -11,7 +11,7 @@
 #include "engine/base/fault.h"
 #include "engine/client/thole.h"
 
-#define NO_OFFSET UINT64_MAX
+constexpr uint64_t NO_OFFSET = UINT64_MAX;
 
 struct archive_position {
     struct thole *client;

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LINE_BYTES 55u /* The cluster id, the log id and the offset. */
+constexpr uint32_t LINE_BYTES = 55; /* The cluster id, the log id and the offset. */
 
 static const char *progress_path(const struct archive_folder *folder, char path[PATH_MAX])
 {

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SLOW_COMMAND_NS (60 * NS_PER_SEC) /* An upload that takes longer may hang. */
+constexpr uint64_t SLOW_COMMAND_NS = 60 * NS_PER_SEC; /* An upload that takes longer may hang. */
 
 int archive_release_begin(struct archive_release *release, uint64_t position, struct fault *fault)
 {

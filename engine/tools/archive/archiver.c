@@ -16,11 +16,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define RETRY_NS        (5 * NS_PER_SEC)  /* After a failure, unless --every is shorter. */
-#define REMINDER_NS     (60 * NS_PER_SEC) /* A lasting failure must not flood the journal. */
-#define COMMAND_POLL_NS 5000000u          /* Small beside the time of an upload. */
-#define STORE_NS        100000000u        /* Between positions in a backlog. Each takes a page. */
-#define ATTEMPTS_MAX    8u                /* For one piece, while trims overtake the copy. */
+constexpr uint64_t RETRY_NS = 5 * NS_PER_SEC; /* After a failure, unless --every is shorter. */
+/* A lasting failure must not flood the journal. */
+constexpr uint64_t REMINDER_NS = 60 * NS_PER_SEC;
+constexpr uint32_t COMMAND_POLL_NS = 5'000'000; /* Small beside the time of an upload. */
+constexpr uint32_t STORE_NS = 100'000'000; /* Between positions in a backlog. Each takes a page. */
+constexpr uint32_t ATTEMPTS_MAX = 8;       /* For one piece, while trims overtake the copy. */
 
 /* One of the archiver's tasks, each of which goes on while another one fails. */
 struct task {

@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 /* If this signal is blocked and pending, the archiver ends after its current round. */
-#define ARCHIVER_STOP_SIGNAL SIGUSR1
+constexpr int ARCHIVER_STOP_SIGNAL = SIGUSR1;
 
 struct archiver_settings {
     const char *config_path;

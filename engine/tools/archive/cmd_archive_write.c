@@ -22,9 +22,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PIECE_BYTES_DEFAULT (64u << 20)
-#define LOCK_WAIT_NS        NS_PER_SEC /* A killed archiver's processes end just after it. */
-#define LOCK_POLL_NS        10000000u
+constexpr uint32_t PIECE_BYTES_DEFAULT = 64u << 20;
+constexpr uint64_t LOCK_WAIT_NS = NS_PER_SEC; /* A killed archiver's processes end just after it. */
+constexpr uint32_t LOCK_POLL_NS = 10'000'000;
 
 struct archive_write {
     struct archiver_settings settings;

@@ -6,11 +6,11 @@
 #include "engine/base/reader_position.h"
 #include "engine/tools/backup/backup_source.h"
 
-#define LOOK_NS          CONNECT_WAIT_MAX_NS /* The client wakes up that often anyway. */
-#define RETENTION_SHARE  8u          /* The rest is left for a burst that outruns the copy. */
-#define GROWTH_BYTES_MAX (64u << 20) /* A piece of the default size. */
-#define HOLD_LOOK_NS     (HOLD_STALL_NS / 10) /* Writers are only delayed until a stall. */
-#define AGE_SHARE        4u                   /* An entry stays for at least half of the age. */
+constexpr uint32_t LOOK_NS = CONNECT_WAIT_MAX_NS; /* The client wakes up that often anyway. */
+constexpr uint32_t RETENTION_SHARE = 8; /* The rest is left for a burst that outruns the copy. */
+constexpr uint32_t GROWTH_BYTES_MAX = 64u << 20;      /* A piece of the default size. */
+constexpr uint64_t HOLD_LOOK_NS = HOLD_STALL_NS / 10; /* Writers are only delayed until a stall. */
+constexpr uint32_t AGE_SHARE = 4; /* An entry stays for at least half of the age. */
 
 static bool ask_status(struct thole *client, uint8_t node, struct wire_status_reply *status)
 {

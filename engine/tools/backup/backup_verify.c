@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define NAME_BYTES (PATH_MAX + 16)
+constexpr int NAME_BYTES = PATH_MAX + 16;
 
 struct verified {
     struct backup_header header;

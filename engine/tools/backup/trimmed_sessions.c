@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#define FINDINGS_MAX (2u * SESSION_SLOTS)
+constexpr uint32_t FINDINGS_MAX = 2u * SESSION_SLOTS;
 
 /* What is known of the sessions at the log's start, in a hash table by id. A member that is 0 is
  * not known. The name is known with the epoch. */

@@ -7,14 +7,15 @@
 
 /* A node lags if it still lacks, this long after the leader answered, what was committed then. A
  * node that keeps up learns of it by the next heartbeat or entry; one that catches up does not. */
-#define EXAMINE_LAG_NS 500000000u
+constexpr uint32_t EXAMINE_LAG_NS = 500'000'000;
 
 /* Wait for an election in progress: this many election timeouts, at most EXAMINE_SETTLE_NS. */
-#define EXAMINE_ELECTIONS 3u
-#define EXAMINE_SETTLE_NS 1000000000u
+constexpr uint32_t EXAMINE_ELECTIONS = 3;
+constexpr uint32_t EXAMINE_SETTLE_NS = 1'000'000'000;
 
-#define EXAMINE_AGAIN_NS 200000000u /* The timeout for a node that has just answered. */
-#define EXAMINE_PAUSE_NS 10000000u  /* Before a node is asked again. */
+/* The timeout for a node that has just answered. */
+constexpr uint32_t EXAMINE_AGAIN_NS = 200'000'000;
+constexpr uint32_t EXAMINE_PAUSE_NS = 10'000'000; /* Before a node is asked again. */
 
 /* ---- First steps, which replace all answers. ---- */
 

@@ -1,7 +1,8 @@
 /* examine_lags.c: the steps that find the nodes that lag, and whether they gain. See examine.h. */
 #include "engine/tools/cluster/examine.h"
 
-#define WATCH_NS (3ull * LAG_PERIODS * LAG_PERIOD_NS) /* Slow replies lengthen the periods. */
+/* Slow replies lengthen the periods. */
+constexpr uint64_t WATCH_NS = 3ull * LAG_PERIODS * LAG_PERIOD_NS;
 
 /* The nodes answer one after the other, so a follower may seem to be ahead. */
 static void count_lacking_records(struct cluster_view *view, uint32_t leader)

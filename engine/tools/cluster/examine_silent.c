@@ -13,8 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PROBE_NS 50000000u /* An ICMP error arrives within a round trip. */
-#define PAUSE_NS 2000000u
+constexpr uint32_t PROBE_NS = 50'000'000; /* An ICMP error arrives within a round trip. */
+constexpr uint32_t PAUSE_NS = 2'000'000;
 
 /* Send a byte to the address. Returns the socket, which gets an error if nothing listens there; or
  * -1. */

@@ -39,7 +39,7 @@ struct standing {
 void standing_find(struct cluster_view *cluster, uint8_t node, struct standing *standing);
 
 /* Write one sentence about it, and return `text`. */
-#define STANDING_TEXT_BYTES 320u
+constexpr uint32_t STANDING_TEXT_BYTES = 320;
 const char *standing_explain(const struct standing *standing, char text[STANDING_TEXT_BYTES]);
 
 /* The node's `address` in the file, as the replicated configuration stores it. */

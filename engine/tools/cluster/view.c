@@ -4,7 +4,7 @@
 #include <string.h>
 
 /* The clock takes a gap of two resends for an absence, because no wait is that long. */
-#define CLOCK_LIMIT_NS (2ull * ASK_RESEND_NS * WAIT_STEPS)
+constexpr uint64_t CLOCK_LIMIT_NS = 2ull * ASK_RESEND_NS * WAIT_STEPS;
 
 void view_init(struct cluster_view *view, const struct config *config, struct client *client)
 {

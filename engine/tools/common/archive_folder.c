@@ -10,8 +10,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define DIGITS    "0123456789"
-#define DAY_BYTES 16u
+#define DIGITS "0123456789"
+constexpr uint32_t DAY_BYTES = 16;
 
 /* ---- Paths. ---- */
 

@@ -14,10 +14,11 @@
 
 #include <limits.h>
 
-#define ARCHIVE_LIST_MAX 1024u /* Names in memory. */
-#define ARCHIVE_DAYS_MAX 4096u /* Days whose offsets are in memory. Others are always listed. */
+constexpr uint32_t ARCHIVE_LIST_MAX = 1024; /* Names in memory. */
+/* Days whose offsets are in memory. Others are always listed. */
+constexpr uint32_t ARCHIVE_DAYS_MAX = 4096;
 /* Bytes of the folder's path, so that a day and a name fit. */
-#define ARCHIVE_FOLDER_MAX (PATH_MAX - ARCHIVE_NAME_BYTES - 16u)
+constexpr uint32_t ARCHIVE_FOLDER_MAX = PATH_MAX - ARCHIVE_NAME_BYTES - 16u;
 
 /* Where the pieces of a day began when it was listed. A listing skips days that it does not need.
  */

@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-#define SAMPLES_MAX 16u /* To find a common record, although both sides have gaps. */
+constexpr uint32_t SAMPLES_MAX = 16; /* To find a common record, although both sides have gaps. */
 
 struct sampling {
     struct archive_sample *sample;

@@ -10,11 +10,11 @@
 #include <string.h>
 #include <time.h>
 
-#define DIGITS        "0123456789"
-#define OFFSET_DIGITS 20u
-#define LOG_DIGITS    16u
-#define CRC_DIGITS    8u
-#define TAIL_BYTES    150u
+#define DIGITS "0123456789"
+constexpr uint32_t OFFSET_DIGITS = 20;
+constexpr uint32_t LOG_DIGITS = 16;
+constexpr uint32_t CRC_DIGITS = 8;
+constexpr uint32_t TAIL_BYTES = 150;
 
 uint32_t archive_day(uint64_t time_ns)
 {

@@ -14,7 +14,7 @@
 
 #include <stdint.h>
 
-#define ARCHIVE_NAME_BYTES 96u
+constexpr uint32_t ARCHIVE_NAME_BYTES = 96;
 
 /* All zero is no piece, which precedes every other. */
 struct archive_piece {

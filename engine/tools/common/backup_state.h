@@ -12,9 +12,9 @@
 #include "engine/log/positions.h"
 #include "engine/log/session_bytes.h"
 
-#define BACKUP_STATE_MAGIC      "THCLIENT"
-#define BACKUP_STATE_OWNER      UINT64_MAX
-#define BACKUP_STATE_USED_INDEX 1u
+#define BACKUP_STATE_MAGIC "THCLIENT"
+constexpr uint64_t BACKUP_STATE_OWNER = UINT64_MAX;
+constexpr uint32_t BACKUP_STATE_USED_INDEX = 1;
 
 struct backup_state_header {
     uint8_t magic[8];

@@ -6,9 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FIRST_KEY 256 /* A flag without a letter has this key plus its place in the list. */
+/* A flag without a letter has this key plus its place in the list. */
+constexpr int FIRST_KEY = 256;
 
-#define NAME_BYTES 64u /* Of a command. */
+constexpr uint32_t NAME_BYTES = 64; /* Of a command. */
 
 static char **typed_words;
 

@@ -11,8 +11,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define PORT_FIRST 10000u
-#define PORT_END   32000u
+constexpr uint32_t PORT_FIRST = 10000;
+constexpr uint32_t PORT_END = 32000;
 
 /* A reservation is a socket with an abstract name, so the port itself stays free. */
 static int reservations[FREE_PORTS_MAX * GROUPS_MAX];

@@ -14,7 +14,7 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-#define FREE_PORTS_MAX 32u
+constexpr uint32_t FREE_PORTS_MAX = 32;
 
 /* Find `count` different ports that are free now, in host byte order. `type` is SOCK_STREAM or
  * SOCK_DGRAM. Returns 0, or -errno with `fault` set. */

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KEY_BYTES_MAX 65536u
+constexpr uint32_t KEY_BYTES_MAX = 65536;
 
 static struct {
     bool has_number; /* Of --group. */

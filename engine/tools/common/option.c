@@ -13,8 +13,8 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define VALUE_BYTES     128u /* Of a number with its unit, or of a keyword. */
-#define TABLE_DEPTH_MAX 4u
+constexpr uint32_t VALUE_BYTES = 128; /* Of a number with its unit, or of a keyword. */
+constexpr uint32_t TABLE_DEPTH_MAX = 4;
 
 int option_refuse(struct fault *fault, const char *format, ...)
 {

@@ -20,7 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define OPTIONS_MAX 80u /* Rows of one command, with those that it includes. */
+constexpr uint32_t OPTIONS_MAX = 80; /* Rows of one command, with those that it includes. */
 
 struct option_row;
 

@@ -5,7 +5,7 @@
 #include "engine/config/config.h"
 #include "engine/tools/common/option.h"
 
-#define NODE_AUTO UINT8_MAX
+constexpr int NODE_AUTO = UINT8_MAX;
 
 /* Reads an id or `auto` into a uint8_t, for own_node_resolve(). */
 option_reader own_node_read;

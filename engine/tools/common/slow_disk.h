@@ -14,7 +14,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define SLOW_DISK_PATH_BYTES 512u
+constexpr uint32_t SLOW_DISK_PATH_BYTES = 512;
 
 #define SLOW_DISK_FORM                                                                             \
     "TIME[,share=PERCENT][,seed=N][,file=PATH][,group=G], at most 60s, e.g. 5ms,share=0.5"

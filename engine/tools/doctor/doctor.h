@@ -21,9 +21,9 @@
 
 #include <stdint.h>
 
-#define DOCTOR_ROWS_MAX   48u
-#define DOCTOR_TEXT_BYTES 192u
-#define DOCTOR_CPUS_MAX   16u
+constexpr uint32_t DOCTOR_ROWS_MAX = 48;
+constexpr uint32_t DOCTOR_TEXT_BYTES = 192;
+constexpr uint32_t DOCTOR_CPUS_MAX = 16;
 
 enum doctor_severity {
     DOCTOR_OK,
@@ -31,7 +31,7 @@ enum doctor_severity {
     DOCTOR_WARNING, /* Works, but slower or less safely than possible. */
     DOCTOR_ERROR,   /* `thole start` refuses it. */
 };
-#define DOCTOR_SEVERITIES 4u
+constexpr uint32_t DOCTOR_SEVERITIES = 4;
 
 struct doctor_row {
     const char *condition;

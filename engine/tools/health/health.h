@@ -11,24 +11,24 @@
 
 #include <stdint.h>
 
-#define HEALTH_NOTES_MAX    (13u * NODES_MAX + 24u)
-#define HEALTH_NOTE_BYTES   640u
-#define HEALTH_WARNINGS_MAX 32u
+constexpr uint32_t HEALTH_NOTES_MAX = 13u * NODES_MAX + 24u;
+constexpr uint32_t HEALTH_NOTE_BYTES = 640;
+constexpr uint32_t HEALTH_WARNINGS_MAX = 32;
 
 /* A process younger than this may still be reading its log; it answers after that. */
-#define HEALTH_START_S 60u
+constexpr uint32_t HEALTH_START_S = 60;
 
 /* Warn from here on about the fullest log that has no retention, ... */
-#define HEALTH_FULL_PERCENT 80u
+constexpr uint32_t HEALTH_FULL_PERCENT = 80;
 
 /* ... and about the number of session names. */
-#define HEALTH_NAMES_PERCENT 80u
+constexpr uint32_t HEALTH_NAMES_PERCENT = 80;
 
 /* Entries that have waited this long, and for `disk_stall` and an election, do not commit. */
-#define HEALTH_STALL_NS 2000000000u
+constexpr uint32_t HEALTH_STALL_NS = 2'000'000'000;
 
 /* Warn for this long about a disk on which damage was found. */
-#define HEALTH_DAMAGE_NS 3600000000000ull
+constexpr uint64_t HEALTH_DAMAGE_NS = 3'600'000'000'000;
 
 /* With that leader, and the nodes that name it. */
 #define HEALTH_SILENT_LEADER                                                                       \
@@ -89,7 +89,7 @@ raft_set health_slowed(const struct config *config, const struct node_answer *an
 raft_set health_posix(const struct config *config, const struct node_answer *answers);
 
 /* Print "node 2" or "nodes 2, 3" into `text`, and return it. */
-#define HEALTH_NAMES_BYTES 96u
+constexpr uint32_t HEALTH_NAMES_BYTES = 96;
 const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES]);
 
 /* Why a node with this enum fitness must not lead, and what helps. */
@@ -108,17 +108,17 @@ struct late_readers
 health_find_late(const struct position_list *positions, uint64_t from, uint64_t end);
 
 /* Print "reader `a`, at offset 5", or "3 readers, the last of them `a` at offset 5". */
-#define HEALTH_READERS_BYTES 240u
+constexpr uint32_t HEALTH_READERS_BYTES = 240;
 const char *health_name_readers(const struct late_readers *late, char text[HEALTH_READERS_BYTES]);
 
 /* Print the command that removes this position, for a shell, and return it. */
-#define HEALTH_COMMAND_BYTES 280u
-#define HEALTH_NO_GROUP      UINT64_MAX
+constexpr uint32_t HEALTH_COMMAND_BYTES = 280;
+constexpr uint64_t HEALTH_NO_GROUP = UINT64_MAX;
 const char *
 health_forget_command(const char *name, uint64_t group, char text[HEALTH_COMMAND_BYTES]);
 
 /* Print the verdict and its first reason as one line without newline, and return it. */
-#define HEALTH_LINE_BYTES (512u + HEALTH_WARNINGS_MAX * HEALTH_NOTE_BYTES)
+constexpr uint32_t HEALTH_LINE_BYTES = 512u + HEALTH_WARNINGS_MAX * HEALTH_NOTE_BYTES;
 const char *health_line(const struct health *health, char line[HEALTH_LINE_BYTES]);
 
 #endif

@@ -11,13 +11,13 @@
 #include <stdint.h>
 
 /* The leader has this many entries in flight, so a follower that keeps up may lack them. */
-#define LAG_FEW_ENTRIES UNCOMMITTED_CLIENT_MAX
+constexpr uint32_t LAG_FEW_ENTRIES = UNCOMMITTED_CLIENT_MAX;
 
-#define LAG_PERIODS   5u
-#define LAG_PERIOD_NS 200000000u
+constexpr uint32_t LAG_PERIODS = 5;
+constexpr uint32_t LAG_PERIOD_NS = 200'000'000;
 
 /* A gain proves nothing while the leader commits as much within this time. */
-#define LAG_NOISE_NS 50000000u
+constexpr uint32_t LAG_NOISE_NS = 50'000'000;
 
 /* Old and new entries can differ in size. A follower that gains in any unit is catching up. */
 enum lag_unit { LAG_ENTRIES, LAG_RECORDS, LAG_UNITS };

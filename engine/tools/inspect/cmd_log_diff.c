@@ -16,7 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define DAMAGE_PRINTED_MAX 32u
+constexpr uint32_t DAMAGE_PRINTED_MAX = 32;
 
 /* One of the two logs. */
 struct side {

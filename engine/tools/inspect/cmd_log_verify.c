@@ -13,7 +13,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define DAMAGE_PRINTED_MAX 32u /* `thole log dump` prints all damage. */
+constexpr uint32_t DAMAGE_PRINTED_MAX = 32; /* `thole log dump` prints all damage. */
 
 struct verify {
     struct offline_options options; /* First: the shared flags fill it. */

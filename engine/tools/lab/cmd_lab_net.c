@@ -5,8 +5,8 @@
 
 #include <errno.h>
 
-#define FLAP_NS     500000000u
-#define FLAP_NS_MAX 600000000000ull
+constexpr uint32_t FLAP_NS = 500'000'000;
+constexpr uint64_t FLAP_NS_MAX = 600'000'000'000;
 
 struct net_arguments {
     struct lab_arguments lab; /* First. */

@@ -9,7 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#define END_MS 30000 /* Longest wait for a node to end. */
+constexpr int END_MS = 30000; /* Longest wait for a node to end. */
 
 struct node_arguments {
     struct lab_arguments lab; /* First. */

@@ -19,8 +19,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define UP_SIZE_BYTES (64ull << 20)
-#define UP_NODES      3u
+constexpr uint64_t UP_SIZE_BYTES = 64ull << 20;
+constexpr uint32_t UP_NODES = 3;
 
 struct up_arguments {
     struct lab_arguments lab; /* First. */

@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define STOP_MS 10000
+constexpr int STOP_MS = 10000;
 
 static void stop_nodes(const struct lab *lab)
 {

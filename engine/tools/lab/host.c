@@ -16,9 +16,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PATH_ADDED   ":/usr/sbin:/sbin:/usr/bin:/bin"
-#define EXIT_NO_TOOL 127
-#define EXIT_NO_HOST 126
+#define PATH_ADDED ":/usr/sbin:/sbin:/usr/bin:/bin"
+constexpr int EXIT_NO_TOOL = 127;
+constexpr int EXIT_NO_HOST = 126;
 
 void lab_text_add(struct lab_text *text, const char *format, ...)
 {

@@ -22,7 +22,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define END_MS 10000
+constexpr int END_MS = 10000;
 
 /* What the keeper sends to its parent when it has started or failed. */
 struct report {

@@ -17,10 +17,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LAB_FILE      "lab.json"
-#define LAB_VERSION   1
-#define KEEPER_END_MS 30000
-#define BOOT_BYTES    40u
+#define LAB_FILE "lab.json"
+constexpr int LAB_VERSION = 1;
+constexpr int KEEPER_END_MS = 30000;
+constexpr uint32_t BOOT_BYTES = 40;
 
 static void read_boot_id(char boot[BOOT_BYTES])
 {

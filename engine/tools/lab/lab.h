@@ -42,16 +42,17 @@
 #include <limits.h>
 #include <stdint.h>
 
-#define LAB_NAME_BYTES      INTERFACE_NAME_BYTES /* A host's port of the bridge has its name. */
-#define LAB_ADDRESS_BYTES   16u
-#define LAB_NAMESPACE_BYTES 64u
-#define LAB_KEEPER_FD       10u /* The keeper's descriptor of host 0; host i has 10 + i. */
-#define LAB_PORT            7001u
-#define LAB_HOME            "home" /* The clients' host. */
-#define LAB_SWITCH          UINT32_MAX
+/* A host's port of the bridge has its name. */
+constexpr uint32_t LAB_NAME_BYTES = INTERFACE_NAME_BYTES;
+constexpr uint32_t LAB_ADDRESS_BYTES = 16;
+constexpr uint32_t LAB_NAMESPACE_BYTES = 64;
+constexpr uint32_t LAB_KEEPER_FD = 10; /* The keeper's descriptor of host 0; host i has 10 + i. */
+constexpr uint32_t LAB_PORT = 7001;
+#define LAB_HOME "home" /* The clients' host. */
+constexpr uint32_t LAB_SWITCH = UINT32_MAX;
 
 /* The address of node 1; those of the other nodes follow. */
-#define LAB_FIRST_IPV4 (10u << 24 | 77u << 16 | 1u)
+constexpr uint32_t LAB_FIRST_IPV4 = 10u << 24 | 77u << 16 | 1u;
 
 /* The address of the kernel beside a node on a raw port, by the node's number. */
 #define LAB_KERNEL_ADDRESS "10.78.0.%u"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WORD_BYTES 512u
+constexpr uint32_t WORD_BYTES = 512;
 
 const struct option_row lab_options[] = {
     {"dir", "DIR", "The lab's folder ($THOLE_LAB, else ./thole-lab)",

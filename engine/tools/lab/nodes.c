@@ -23,9 +23,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define START_TIMEOUT_NS 60000000000ull /* For a node to serve, and for all to be healthy. */
-#define POLL_INTERVAL_NS 10000000
-#define TAIL_BYTES       4096u
+/* For a node to serve, and for all to be healthy. */
+constexpr uint64_t START_TIMEOUT_NS = 60'000'000'000;
+constexpr int POLL_INTERVAL_NS = 10'000'000;
+constexpr uint32_t TAIL_BYTES = 4096;
 
 int nodes_write_config(const struct lab *lab,
                        const struct lab_cluster *cluster,

@@ -37,7 +37,7 @@ MUST_USE int nodes_start(struct lab *lab, uint32_t number, struct fault *fault);
 MUST_USE int nodes_wait_healthy(const struct lab *lab, struct fault *fault);
 
 /* Copy the last line that a node printed, or "". */
-#define NODES_LINE_BYTES 160u
+constexpr uint32_t NODES_LINE_BYTES = 160;
 void nodes_last_line(const struct lab *lab, uint32_t number, char line[NODES_LINE_BYTES]);
 
 #endif

@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FORWARD_TIMEOUT_NS 30000000000ull
-#define POLL_INTERVAL_NS   20000000
-#define ALL_PPM            1000000u
+constexpr uint64_t FORWARD_TIMEOUT_NS = 30'000'000'000;
+constexpr int POLL_INTERVAL_NS = 20'000'000;
+constexpr uint32_t ALL_PPM = 1'000'000;
 
 /* Input and output of the tool that runs; there is one at a time. */
 static char text_in[LAB_TEXT_BYTES];

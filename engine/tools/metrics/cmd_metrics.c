@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 /* Scrapes share figures of this age, so any number of scrapers puts a bounded load on the nodes. */
-#define FRESH_NS 100000000u
+constexpr uint32_t FRESH_NS = 100'000'000;
 
 struct metrics {
     const char *path;

@@ -15,8 +15,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define TESTS_WAIT_NS 100000000u /* In a scrape. Those of a healthy cluster end sooner. */
-#define TESTS_TURN_NS 10000000u  /* Between two looks for a request of a scraper. */
+/* In a scrape. Those of a healthy cluster end sooner. */
+constexpr uint32_t TESTS_WAIT_NS = 100'000'000;
+constexpr uint32_t TESTS_TURN_NS = 10'000'000; /* Between two looks for a request of a scraper. */
 
 struct test_result {
     uint64_t incarnation;

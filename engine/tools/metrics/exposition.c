@@ -8,8 +8,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define NUMBER_BYTES 32u
-#define HEAD_BYTES   512u
+constexpr uint32_t NUMBER_BYTES = 32;
+constexpr uint32_t HEAD_BYTES = 512;
 #define ESCAPE_BYTES sizeof "\\\\xff"
 
 struct series series_with(const struct series *series, const char *label, const char *value)

@@ -14,8 +14,8 @@
 #include <stdio.h>
 
 #define EXPOSITION_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
-#define SERIES_LABELS_BYTES     1024u
-#define METRIC_NAME_BYTES       96u
+constexpr uint32_t SERIES_LABELS_BYTES = 1024;
+constexpr uint32_t METRIC_NAME_BYTES = 96;
 
 enum metric_type { METRIC_GAUGE, METRIC_COUNTER, METRIC_HISTOGRAM };
 

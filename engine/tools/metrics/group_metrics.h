@@ -9,7 +9,7 @@
 #include "engine/tools/cluster/cluster.h"
 #include "engine/tools/metrics/exposition.h"
 
-#define GROUP_HISTOGRAMS 3u
+constexpr uint32_t GROUP_HISTOGRAMS = 3;
 
 /* What is asked beyond a view, in the order of its answers. Large. */
 struct group_figures {

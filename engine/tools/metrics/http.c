@@ -15,12 +15,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define LIBRARY         "libmicrohttpd.so.12"
-#define CONNECTIONS_MAX 256u
-#define IDLE_S          20u /* Then a connection is closed. A scraper opens another one. */
-#define BIND_AGAIN_NS   50000000u
-#define BIND_ATTEMPTS   (3 * NODE_MARK_LOOK_NS / BIND_AGAIN_NS)
-#define PORT_BYTES      sizeof "65535"
+#define LIBRARY "libmicrohttpd.so.12"
+constexpr uint32_t CONNECTIONS_MAX = 256;
+constexpr uint32_t IDLE_S = 20; /* Then a connection is closed. A scraper opens another one. */
+constexpr uint32_t BIND_AGAIN_NS = 50'000'000;
+constexpr uint64_t BIND_ATTEMPTS = 3 * NODE_MARK_LOOK_NS / BIND_AGAIN_NS;
+#define PORT_BYTES sizeof "65535"
 
 /* The compiler checks each pointer against the declaration in microhttpd.h. */
 #define FIND(library, name) (__extension__(typeof(&(name))) dlsym(library, #name))

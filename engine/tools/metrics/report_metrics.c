@@ -6,8 +6,8 @@
 #include <ctype.h>
 #include <string.h>
 
-#define BUCKET_FIRST_NS (1ull << 13) /* 8 us */
-#define BUCKET_LAST_NS  (1ull << 33) /* 8.6 s. A node's last bucket has no upper end. */
+constexpr uint64_t BUCKET_FIRST_NS = 1ull << 13; /* 8 us */
+constexpr uint64_t BUCKET_LAST_NS = 1ull << 33;  /* 8.6 s. A node's last bucket has no upper end. */
 
 static bool is_time(const char *item)
 {

@@ -6,9 +6,9 @@
 
 #include <stdio.h>
 
-#define OUTCOMES_AT_ONCE 256u
-#define JSON_PREFIX      "{\"offset\":"
-#define LINE_BYTES_MAX   (sizeof JSON_PREFIX + PUT_DECIMAL_BYTES_MAX + 2u)
+constexpr uint32_t OUTCOMES_AT_ONCE = 256;
+#define JSON_PREFIX "{\"offset\":"
+constexpr uint64_t LINE_BYTES_MAX = sizeof JSON_PREFIX + PUT_DECIMAL_BYTES_MAX + 2u;
 
 void append_flush(struct append *append)
 {

@@ -18,8 +18,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WAIT_SLICE_MS  50
-#define GRACE_PARTS    4u /* The command gets SIGTERM when 1/4 of the lease is left. */
+constexpr int WAIT_SLICE_MS = 50;
+constexpr uint32_t GRACE_PARTS = 4; /* The command gets SIGTERM when 1/4 of the lease is left. */
 #define TOKEN_VARIABLE "THOLE_LOCK_TOKEN"
 
 struct lock_command {

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TAIL_RECORDS       10u
-#define FINGERPRINT_DIGITS 16u
+constexpr uint32_t TAIL_RECORDS = 10;
+constexpr uint32_t FINGERPRINT_DIGITS = 16;
 
 #define RECORDS_HELP                                                                               \
     "With --json each record is an object with offset, term, time (UTC), time_ns, and data, or "   \

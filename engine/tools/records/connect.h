@@ -6,7 +6,7 @@
 #include "engine/client/thole_embed.h"
 
 /* A command polls its client at least this often, so that it learns new addresses and members. */
-#define CONNECT_WAIT_MAX_NS MEMBERS_REFRESH_NS
+constexpr uint32_t CONNECT_WAIT_MAX_NS = MEMBERS_REFRESH_NS;
 
 /* Like thole_open_with(). */
 MUST_USE int connect_open(const struct thole_settings *settings,

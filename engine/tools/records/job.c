@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define EXTENSION_MIN_NS 5000000u /* A smaller one is not worth a message. */
+constexpr uint32_t EXTENSION_MIN_NS = 5'000'000; /* A smaller one is not worth a message. */
 
 enum { CODE_NOT_EXECUTABLE = 126, CODE_NOT_FOUND = 127, CODE_SIGNAL = 128 };
 

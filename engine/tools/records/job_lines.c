@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define OFFSETS_AT_ONCE (PIPE_BUF / 21u) /* A writable pipe has room for them. */
+constexpr uint32_t OFFSETS_AT_ONCE = PIPE_BUF / 21u; /* A writable pipe has room for them. */
 
 int job_lines_open(struct job_lines *relay, struct thole *client, struct fault *fault)
 {

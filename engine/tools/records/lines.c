@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define READ_BYTES_MAX (512u * 1024u) /* So short lines use little of the buffer. */
+constexpr uint32_t READ_BYTES_MAX = 512u * 1024u; /* So short lines use little of the buffer. */
 
 static uint32_t line_bytes_max(const struct lines *lines)
 {

@@ -10,7 +10,7 @@
 #include "engine/client/protocol/client.h"
 #include "engine/tools/common/record_json.h"
 
-#define LINES_BYTES (RECORD_JSON_BYTES_MAX + LARGE_RECORD_BYTES_MAX)
+constexpr uint32_t LINES_BYTES = RECORD_JSON_BYTES_MAX + LARGE_RECORD_BYTES_MAX;
 
 /* Set `fd` and perhaps `are_json` and `are_whole`, and everything else to zero. */
 struct lines {

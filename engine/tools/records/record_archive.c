@@ -9,7 +9,7 @@
 
 #include <inttypes.h>
 
-#define SAMPLE_ATTEMPTS_MAX 8u /* While trims overtake the read of one record. */
+constexpr uint32_t SAMPLE_ATTEMPTS_MAX = 8; /* While trims overtake the read of one record. */
 
 struct joined_read {
     struct record_reader *reader;

@@ -10,11 +10,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define READ_TIMEOUT_NS    5000000000u /* Without progress. */
-#define CONFIG_INTERVAL_NS 1000000000u /* Between two reads of the configuration. */
-#define AWAIT_NODE_NS      1000000000u /* To learn of a node that the file lacks. */
-#define STATUS_INTERVAL_NS 200000000u
-#define STATUS_TIMEOUT_NS  1000000000u
+constexpr uint64_t READ_TIMEOUT_NS = 5'000'000'000;    /* Without progress. */
+constexpr uint32_t CONFIG_INTERVAL_NS = 1'000'000'000; /* Between two reads of the configuration. */
+constexpr uint32_t AWAIT_NODE_NS = 1'000'000'000;      /* To learn of a node that the file lacks. */
+constexpr uint32_t STATUS_INTERVAL_NS = 200'000'000;
+constexpr uint32_t STATUS_TIMEOUT_NS = 1'000'000'000;
 
 int record_reader_check_cluster(struct record_reader *reader, uint64_t now_ns, struct fault *fault)
 {

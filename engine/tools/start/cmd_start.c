@@ -26,11 +26,11 @@
 #include <string.h>
 
 /* Kubernetes may repeat an old answer for 30 s. */
-#define NAME_WAIT_NS     40000000000ull
-#define NAME_WAIT_MAX_NS 3600000000000ull
+constexpr uint64_t NAME_WAIT_NS = 40'000'000'000;
+constexpr uint64_t NAME_WAIT_MAX_NS = 3'600'000'000'000;
 
 /* Enough for a node that the file lacks to look up this one's name, and to send to it. */
-#define FOUNDING_DELAY_NS 5000000000ull
+constexpr uint64_t FOUNDING_DELAY_NS = 5'000'000'000;
 
 struct number_list {
     uint32_t count; /* 0: the flag was not given. */

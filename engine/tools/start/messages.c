@@ -23,8 +23,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LINE_BYTES_MAX   4096u /* PIPE_BUF: a pipe accepts it whole. */
-#define POLL_INTERVAL_NS 1000000u
+constexpr uint32_t LINE_BYTES_MAX = 4096; /* PIPE_BUF: a pipe accepts it whole. */
+constexpr uint32_t POLL_INTERVAL_NS = 1'000'000;
 
 static_assert((MESSAGES_QUEUE_BYTES & (MESSAGES_QUEUE_BYTES - 1)) == 0, "positions wrap by a mask");
 static_assert(MESSAGES_QUEUE_BYTES >= LINE_BYTES_MAX, "a line must fit");

@@ -24,7 +24,7 @@ void messages_end(void);
  * process ends. nullptr: there is no memory. */
 FILE *messages_open_group(uint32_t group);
 
-#define MESSAGES_QUEUE_BYTES 65536u /* A power of two. */
-#define MESSAGES_END_NS      1000000000ull
+constexpr uint32_t MESSAGES_QUEUE_BYTES = 65536; /* A power of two. */
+constexpr uint64_t MESSAGES_END_NS = 1'000'000'000;
 
 #endif

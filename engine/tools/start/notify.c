@@ -13,8 +13,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define INTERVAL_NS NS_PER_SEC
-#define EXTEND      "EXTEND_TIMEOUT_USEC=60000000\n" /* The next report is due within a minute. */
+constexpr uint64_t INTERVAL_NS = NS_PER_SEC;
+#define EXTEND "EXTEND_TIMEOUT_USEC=60000000\n" /* The next report is due within a minute. */
 
 static bool shows_progress; /* The manager shows a STATUS line of the start. */
 

@@ -12,7 +12,7 @@
 #include "net/kernel/own_ipv6.h"
 #include "net/spec.h"
 
-#define PAUSE_NS 250000000u /* Between two lookups. */
+constexpr uint32_t PAUSE_NS = 250'000'000; /* Between two lookups. */
 
 /* Linux looks for a duplicate for a second or two, but only once the link is up. */
 constexpr uint64_t TENTATIVE_WAIT_NS = 30 * NS_PER_SEC;

@@ -16,7 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define WAKE_SIGNAL SIGUSR1 /* Wakes the main thread when the node's state has changed. */
+constexpr int WAKE_SIGNAL = SIGUSR1; /* Wakes the main thread when the node's state has changed. */
 #define DISK_ADVICE                                                                                \
     "Committed records stay valid. Check the kernel's log (`dmesg`) and the disk before you "      \
     "start the node again"

@@ -22,7 +22,7 @@ struct pcapng_port {
     struct rte_mempool *blocks; /* For packets in the format of the file. */
 };
 
-#define PCAPNG_TIME_OFFSET 12u /* In an Enhanced Packet Block. */
+constexpr uint32_t PCAPNG_TIME_OFFSET = 12; /* In an Enhanced Packet Block. */
 
 static inline void pcapng_set_time(struct rte_mbuf *block, uint64_t time)
 {

@@ -5,7 +5,7 @@
 
 #include <rte_pcapng.h>
 
-#define ETHERNET 1 /* Its number among the link types of pcapng. */
+constexpr int ETHERNET = 1; /* Its number among the link types of pcapng. */
 
 int pcapng_add_port(struct rte_pcapng *file, uint16_t port)
 {

@@ -8,7 +8,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define INBOX_SLOTS 1024u
+constexpr uint32_t INBOX_SLOTS = 1024;
 
 struct endpoint {
     struct queue_member member; /* First, for to_endpoint(). */

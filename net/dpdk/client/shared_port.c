@@ -17,10 +17,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define PORTS_MAX 4u /* Open at the same time. EAL reserves addresses for all at its start. */
+/* Open at the same time. EAL reserves addresses for all at its start. */
+constexpr uint32_t PORTS_MAX = 4;
 
-#define TURN_NS     1500000000u /* Open vSwitch tries to connect once a second. */
-#define XDP_RETRIES 20u
+constexpr uint32_t TURN_NS = 1'500'000'000; /* Open vSwitch tries to connect once a second. */
+constexpr uint32_t XDP_RETRIES = 20;
 
 struct shared_port {
     struct client_port_config config;

@@ -10,11 +10,15 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 
-#define OWNER_PLACE   QUEUE_MEMBERS_MAX /* Of the member with the queue's own UDP port. */
-#define UDP_PORT_ONLY 7000u  /* Of a port's only queue, if the configuration names none. */
-#define LOCK_ATTEMPTS 512u   /* They outlast a burst, unless the holder has lost its CPU. */
-#define BUSY_GAP_NS   20000u /* Polls this frequent find a frame as soon as a woken thread would. */
-#define LEAVE_NAP_NS  10000u /* About as long as a signal takes. */
+/* Of the member with the queue's own UDP port. */
+constexpr uint32_t OWNER_PLACE = QUEUE_MEMBERS_MAX;
+/* Of a port's only queue, if the configuration names none. */
+constexpr uint32_t UDP_PORT_ONLY = 7000;
+/* They outlast a burst, unless the holder has lost its CPU. */
+constexpr uint32_t LOCK_ATTEMPTS = 512;
+/* Polls this frequent find a frame as soon as a woken thread would. */
+constexpr uint32_t BUSY_GAP_NS = 20000;
+constexpr uint32_t LEAVE_NAP_NS = 10000; /* About as long as a signal takes. */
 
 /* ---- The mutex. The helpers of the later sections need it. ---- */
 

@@ -18,12 +18,13 @@
 
 #include <pthread.h>
 
-#define QUEUE_MEMBERS_MAX  4096u    /* Beside the one with the queue's own UDP port. */
-#define QUEUE_STREAK       32u      /* Sends and frames in a row that make a member the watcher. */
-#define STAND_IN_PERIOD_NS 1000000u /* Of STAND_IN_POLLS. */
+constexpr uint32_t QUEUE_MEMBERS_MAX = 4096; /* Beside the one with the queue's own UDP port. */
+/* Sends and frames in a row that make a member the watcher. */
+constexpr uint32_t QUEUE_STREAK = 32;
+constexpr uint32_t STAND_IN_PERIOD_NS = 1'000'000; /* Of STAND_IN_POLLS. */
 
 /* A slot of an inbox holds the sender's address, and then the frame. */
-#define QUEUE_SENDER_BYTES ((uint32_t)sizeof(struct nic_address))
+constexpr uint32_t QUEUE_SENDER_BYTES = (uint32_t)sizeof(struct nic_address);
 
 enum member_state {
     MEMBER_POLLS,

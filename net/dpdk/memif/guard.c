@@ -17,9 +17,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define EVENTS_US         20u       /* The interrupt thread handles events for this long, ... */
-#define CONNECTED_WAIT_NS 50000000u /* ... and then waits this long if all links are up, ... */
-#define HANDSHAKE_WAIT_NS 2000000u  /* ... or this long: a handshake takes about ten turns. */
+constexpr uint32_t EVENTS_US = 20; /* The interrupt thread handles events for this long, ... */
+/* ... and then waits this long if all links are up, ... */
+constexpr uint32_t CONNECTED_WAIT_NS = 50'000'000;
+/* ... or this long: a handshake takes about ten turns. */
+constexpr uint32_t HANDSHAKE_WAIT_NS = 2'000'000;
 
 /* A process has one interrupt thread, so this is global. */
 static struct {

@@ -15,8 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define CHILD_COUNT  4
-#define RECORD_COUNT 20
+constexpr int CHILD_COUNT = 4;
+constexpr int RECORD_COUNT = 20;
 
 static struct thole_settings settings = {.size = sizeof settings};
 

@@ -34,12 +34,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#define POOL_FRAMES  2048u
-#define BURST        64u
-#define TARGETS_MAX  8u
-#define NODES        3u
-#define BYTES_USUAL  1472u
-#define BUFFER_BYTES (4 << 20)
+constexpr uint32_t POOL_FRAMES = 2048;
+constexpr uint32_t BURST = 64;
+constexpr uint32_t TARGETS_MAX = 8;
+constexpr uint32_t NODES = 3;
+constexpr uint32_t BYTES_USUAL = 1472;
+constexpr int BUFFER_BYTES = 4 << 20;
 
 enum kind { KIND_RANDOM, KIND_TINY, KIND_LONG, KIND_CLUSTER, KIND_CRC, KIND_FORGED, KIND_COUNT };
 static const char *const kind_names[] = {"random", "tiny", "long", "cluster", "crc", "forged"};

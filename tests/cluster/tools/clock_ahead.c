@@ -4,7 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define AHEAD_S (400L * 86400)
+constexpr time_t AHEAD_S = 400L * 86400;
 
 [[gnu::visibility("default")]] int clock_gettime(clockid_t clock, struct timespec *now)
 {

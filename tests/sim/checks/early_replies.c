@@ -9,8 +9,8 @@
 
 #include <inttypes.h>
 
-#define PROMISES_MAX 65536u
-#define CRASHES_MAX  8192u
+constexpr uint32_t PROMISES_MAX = 65536;
+constexpr uint32_t CRASHES_MAX = 8192;
 
 struct promise {
     struct wire_reply reply;

@@ -12,22 +12,22 @@
 
 #include <stdint.h>
 
-#define SIM_STREAMS_MAX      4096u
-#define SIM_INCARNATIONS_MAX 4096u
-#define SIM_REGISTERS_MAX    8192u
-#define SIM_CHUNK_RECORDS    64u
-#define SIM_CHUNKS_MAX       8192u
-#define SIM_STREAM_RECORDS   131072u
-#define SIM_STREAM_CHUNKS    (SIM_STREAM_RECORDS / SIM_CHUNK_RECORDS)
+constexpr uint32_t SIM_STREAMS_MAX = 4096;
+constexpr uint32_t SIM_INCARNATIONS_MAX = 4096;
+constexpr uint32_t SIM_REGISTERS_MAX = 8192;
+constexpr uint32_t SIM_CHUNK_RECORDS = 64;
+constexpr uint32_t SIM_CHUNKS_MAX = 8192;
+constexpr uint32_t SIM_STREAM_RECORDS = 131072;
+constexpr uint32_t SIM_STREAM_CHUNKS = SIM_STREAM_RECORDS / SIM_CHUNK_RECORDS;
 /* Sequence of a record without a session: client + 1 above these bits, its number below. */
-#define SIM_NUMBER_SHIFT 32u
+constexpr uint32_t SIM_NUMBER_SHIFT = 32;
 /* The payload numbers of a large batch have one of these bits: its records are huge, or many. */
-#define SIM_PAYLOAD_HUGE (1ull << 62)
-#define SIM_PAYLOAD_MANY (1ull << 61)
+constexpr uint64_t SIM_PAYLOAD_HUGE = 1ull << 62;
+constexpr uint64_t SIM_PAYLOAD_MANY = 1ull << 61;
 /* Or these bits hold the length of its only record. */
-#define SIM_LENGTH_SHIFT   40u
-#define SIM_PAYLOAD_LENGTH (SIM_PAYLOAD_MANY - (1ull << SIM_LENGTH_SHIFT))
-#define SIM_PAYLOAD_LARGE  (SIM_PAYLOAD_HUGE | SIM_PAYLOAD_MANY | SIM_PAYLOAD_LENGTH)
+constexpr uint32_t SIM_LENGTH_SHIFT = 40;
+constexpr uint64_t SIM_PAYLOAD_LENGTH = SIM_PAYLOAD_MANY - (1ull << SIM_LENGTH_SHIFT);
+constexpr uint64_t SIM_PAYLOAD_LARGE = SIM_PAYLOAD_HUGE | SIM_PAYLOAD_MANY | SIM_PAYLOAD_LENGTH;
 static_assert(LARGE_RECORD_BYTES_MAX <= SIM_PAYLOAD_LENGTH >> SIM_LENGTH_SHIFT, "any length fits");
 
 /* What the log decided about a record. */

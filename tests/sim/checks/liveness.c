@@ -9,8 +9,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define LIVENESS_ELECTIONS 200u /* Election timeouts until all must have a new record. */
-#define LIVENESS_EXTRA_NS  3000000000ull
+/* Election timeouts until all must have a new record. */
+constexpr uint32_t LIVENESS_ELECTIONS = 200;
+constexpr uint64_t LIVENESS_EXTRA_NS = 3'000'000'000;
 
 static uint32_t running_count(const struct sim *sim)
 {

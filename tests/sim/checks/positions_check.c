@@ -7,7 +7,7 @@
 
 #include "engine/base/siphash.h"
 
-#define REQUESTS_MAX 65536u /* Different ones in one seed. */
+constexpr uint32_t REQUESTS_MAX = 65536; /* Different ones in one seed. */
 
 static struct {
     uint32_t count;

@@ -11,8 +11,8 @@
 
 /* The client asks at least so often before it takes a node for silent. One round may have begun
  * before the node's last reply. */
-#define SILENT_ROUNDS (IDENTITY_PATIENCE_NS / IDENTITY_WAIT_MAX_NS - 1u)
-#define SILENT_NS     ((uint64_t)SILENT_ROUNDS * IDENTITY_WAIT_MAX_NS)
+constexpr uint32_t SILENT_ROUNDS = IDENTITY_PATIENCE_NS / IDENTITY_WAIT_MAX_NS - 1u;
+constexpr uint64_t SILENT_NS = (uint64_t)SILENT_ROUNDS * IDENTITY_WAIT_MAX_NS;
 
 void identity_start(struct sim *sim, struct sim_program *program, struct client_config *config)
 {

@@ -6,10 +6,11 @@
  */
 #include "tests/sim/sim.h"
 
-#define SHORT_LEASE_NS 100000000u
-#define LONG_LEASE_NS  1200000000u /* Its holder renews less often than a short one lasts. */
-#define SHORT_TURNS    20u         /* A holder releases the lock in one of this many turns. */
-#define LONG_TURNS     1000u
+constexpr uint32_t SHORT_LEASE_NS = 100'000'000;
+/* Its holder renews less often than a short one lasts. */
+constexpr uint32_t LONG_LEASE_NS = 1'200'000'000;
+constexpr uint32_t SHORT_TURNS = 20; /* A holder releases the lock in one of this many turns. */
+constexpr uint32_t LONG_TURNS = 1000;
 
 /* A contender must watch a dead holder for a whole lease. It cannot if each pause of a node ends
  * its attempt, and quotas outlast the faults. */

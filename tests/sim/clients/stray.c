@@ -9,8 +9,8 @@
 
 #include <stdio.h>
 
-#define HERD_MAX      (2u * SESSIONS_FIRST_MAX)
-#define HERD_TURN_MAX 24u /* Clients of a herd that open their sessions at once. */
+constexpr uint32_t HERD_MAX = 2u * SESSIONS_FIRST_MAX;
+constexpr uint32_t HERD_TURN_MAX = 24; /* Clients of a herd that open their sessions at once. */
 
 static void remembered_send(struct sim *sim,
                             const struct sim_program *program,

@@ -15,14 +15,13 @@
 
 #include <string.h>
 
-#define KIND_OFFSET        6u
-#define FROM_OFFSET        8u
-#define TO_OFFSET          9u
-#define CLUSTER_OFFSET     24u
-#define TERM_OFFSET        56u
-#define SESSION_OFFSET     WIRE_HEADER_BYTES /* Of a REQUEST. */
-#define GARBAGE_MAX        2000u
-#define STREAM_NOTICES_MAX 2u /* Frames without records for one READ_RANGE. */
+constexpr uint32_t KIND_OFFSET = 6;
+constexpr uint32_t FROM_OFFSET = 8;
+constexpr uint32_t CLUSTER_OFFSET = 24;
+constexpr uint32_t TERM_OFFSET = 56;
+constexpr uint32_t SESSION_OFFSET = WIRE_HEADER_BYTES; /* Of a REQUEST. */
+constexpr uint32_t GARBAGE_MAX = 2000;
+constexpr uint32_t STREAM_NOTICES_MAX = 2; /* Frames without records for one READ_RANGE. */
 
 void unknown_sender_begin(struct sim *sim)
 {

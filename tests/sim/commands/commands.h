@@ -13,8 +13,8 @@
 #include "engine/tools/cluster/view.h"
 #include "tests/sim/sim.h"
 
-#define SIM_REQUESTS_MAX  4u    /* In flight at once. */
-#define SIM_POLL_AGAIN_NS 1000u /* Until the next poll, if a deadline is over. */
+constexpr uint32_t SIM_REQUESTS_MAX = 4;     /* In flight at once. */
+constexpr uint32_t SIM_POLL_AGAIN_NS = 1000; /* Until the next poll, if a deadline is over. */
 
 struct sim_request {
     const struct sim_request_kind *kind; /* nullptr: none is in flight. */

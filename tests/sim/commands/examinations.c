@@ -8,7 +8,8 @@
 
 #include "engine/tools/cluster/examine.h"
 
-#define EXAMINATION_NS 30000000000ull /* More than the limits of all steps together. */
+/* More than the limits of all steps together. */
+constexpr uint64_t EXAMINATION_NS = 30'000'000'000;
 
 void examination_begin(struct sim *sim, struct sim_commands *commands)
 {

@@ -5,10 +5,11 @@
  */
 #include "tests/sim/sim.h"
 
-#define REPLICA_COUNT  (sizeof(struct replica_counters) / sizeof(uint64_t))
-#define COUNTER_COUNT  (REPLICA_COUNT + sizeof(struct raft_counters) / sizeof(uint64_t))
-#define RARE_RISES_MAX 12u /* A counter that has risen more often in this seed is not rare. */
-#define LATER_POLLS    4u  /* The strike follows within this many polls of the node. */
+constexpr uint64_t REPLICA_COUNT = sizeof(struct replica_counters) / sizeof(uint64_t);
+constexpr uint64_t COUNTER_COUNT = REPLICA_COUNT + sizeof(struct raft_counters) / sizeof(uint64_t);
+/* A counter that has risen more often in this seed is not rare. */
+constexpr uint32_t RARE_RISES_MAX = 12;
+constexpr uint32_t LATER_POLLS = 4; /* The strike follows within this many polls of the node. */
 
 static struct {
     uint64_t rest_until_ns; /* The cluster gets time to recover from each strike. */

@@ -21,11 +21,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CORRUPTION_ENTRIES    12u /* Entries that are tested. */
-#define CORRUPTION_TIMEOUT_NS 5000000000ull
-#define CORRUPTION_QUIET_NS   20000000ull /* Then an idle node has written its watermark. */
-#define CORRUPTION_BODY_STEP  61u         /* Only every 61st byte after the headers is tested. */
-#define CORRUPTION_LOAD_NS    60000000000ull
+constexpr uint32_t CORRUPTION_ENTRIES = 12; /* Entries that are tested. */
+constexpr uint64_t CORRUPTION_TIMEOUT_NS = 5'000'000'000;
+/* Then an idle node has written its watermark. */
+constexpr uint64_t CORRUPTION_QUIET_NS = 20'000'000;
+/* Only every 61st byte after the headers is tested. */
+constexpr uint32_t CORRUPTION_BODY_STEP = 61;
+constexpr uint64_t CORRUPTION_LOAD_NS = 60'000'000'000;
 
 struct corruption {
     struct sim *sim;

@@ -73,7 +73,7 @@ enum sim_period {
     SIM_BY_TIME,  /* swarm.fault_period_ns: for faults that race with timeouts. */
     SIM_BY_STEPS, /* SIM_PERIOD_STEPS: for those that race with the load. */
 };
-#define SIM_PERIOD_STEPS 20000u
+constexpr uint32_t SIM_PERIOD_STEPS = 20000;
 
 /* Each of the functions may be nullptr. */
 struct sim_fault {
@@ -158,7 +158,7 @@ void partition_split(struct sim *sim, uint64_t nodes, uint64_t duration_ns);
 void partition_echo(struct sim *sim, uint32_t number, uint64_t lag_ns);
 
 /* slow_clock.c */
-#define SLOW_CLOCK_FACTOR 10 /* How many times slower such a clock runs. */
+constexpr int SLOW_CLOCK_FACTOR = 10; /* How many times slower such a clock runs. */
 void slow_clock_end(struct sim *sim);
 
 /* trim.c */
@@ -175,7 +175,7 @@ void full_use_up_reserve(struct sim *sim);
 void full_prove_read(struct sim *sim);
 
 /* hold.c */
-#define HOLD_STALL_ELECTIONS 4u /* Then a leader takes an archiver for stalled. */
+constexpr uint32_t HOLD_STALL_ELECTIONS = 4; /* Then a leader takes an archiver for stalled. */
 /* After the faults: the archivers keep up, unless they must stall. */
 void hold_act_calmly(struct sim *sim);
 /* The next committed entry is a trim. */

@@ -8,8 +8,8 @@
 
 #include "engine/replica/shared/shared.h"
 
-#define POLLS_PER_HEARTBEAT 6u /* Of a node that receives full bursts. */
-#define ABANDONED_REQUESTS  140u
+constexpr uint32_t POLLS_PER_HEARTBEAT = 6; /* Of a node that receives full bursts. */
+constexpr uint32_t ABANDONED_REQUESTS = 140;
 
 static struct {
     uint32_t number; /* Of the node. */

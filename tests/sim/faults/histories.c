@@ -9,9 +9,9 @@
 
 #include "engine/raft/quorum.h"
 
-#define LEADER_ELECTIONS 20u
-#define SETTLE_ELECTIONS 40u
-#define ACTIONS          12u
+constexpr uint32_t LEADER_ELECTIONS = 20;
+constexpr uint32_t SETTLE_ELECTIONS = 40;
+constexpr uint32_t ACTIONS = 12;
 
 /* The entry over which each node is diverged, as its superblock says; index 0: none. */
 static struct disputed {

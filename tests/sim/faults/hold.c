@@ -6,8 +6,8 @@
  */
 #include "tests/sim/sim.h"
 
-#define ARCHIVERS        2u
-#define RETURN_ELECTIONS 200u
+constexpr uint32_t ARCHIVERS = 2;
+constexpr uint32_t RETURN_ELECTIONS = 200;
 
 static struct {
     uint64_t stalled_until_ns;

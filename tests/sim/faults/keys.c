@@ -17,12 +17,13 @@
 #include "tests/sim/library/process.h"
 #include "tests/support/frames.h"
 
-#define STRAY_HOST   SIM_ENDPOINTS_MAX
-#define HOSTS_MAX    (SIM_ENDPOINTS_MAX + 1u)
-#define DIGESTS_MAX  (1u << 23) /* Of one seed. */
-#define RECORDED_MAX 64u
-#define WORKER_NS    200000u
-#define ROTATION_PPM 300u /* Of the frames that a node sends: it changes to the other node key. */
+constexpr uint32_t STRAY_HOST = SIM_ENDPOINTS_MAX;
+constexpr uint32_t HOSTS_MAX = SIM_ENDPOINTS_MAX + 1u;
+constexpr uint32_t DIGESTS_MAX = 1u << 23; /* Of one seed. */
+constexpr uint32_t RECORDED_MAX = 64;
+constexpr uint32_t WORKER_NS = 200'000;
+/* Of the frames that a node sends: it changes to the other node key. */
+constexpr uint32_t ROTATION_PPM = 300;
 
 enum { NODE_KEY, OTHER_NODE_KEY, ADMIN_KEY, WRITER_KEY, KEY_COUNT };
 enum digest_kind { USED_NONCE, SENT_FRAME, ACCEPTED_FRAME };

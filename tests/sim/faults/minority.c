@@ -3,7 +3,7 @@
  */
 #include "tests/sim/sim.h"
 
-#define CHOICE_TRIES 16u
+constexpr uint32_t CHOICE_TRIES = 16;
 
 /* These nodes (bit = number) were down while faults occurred. The final quorum should need them. */
 static uint64_t were_absent;

@@ -7,7 +7,8 @@
 
 #include "engine/replica/shared/shared.h"
 
-#define LONG_BURST_FACTOR 4u /* A burst of several frames is refused so much more often. */
+/* A burst of several frames is refused so much more often. */
+constexpr uint32_t LONG_BURST_FACTOR = 4;
 
 typeof(port_backlog_put) real_put __asm__("__real_port_backlog_put");
 typeof(port_backlog_put) checked_put __asm__("__wrap_port_backlog_put");

@@ -8,9 +8,9 @@
 
 #include "engine/replica/shared/shared.h"
 
-#define REAL_MEMORY_BYTES (4u * 1024u * 1024u) /* As in engine/node/node.c. */
-#define RING_FACTOR       4u
-#define FULL_ENTRIES      (UNCOMMITTED_CLIENT_MAX - UNCOMMITTED_SPARE)
+constexpr uint32_t REAL_MEMORY_BYTES = 4u * 1024u * 1024u; /* As in engine/node/node.c. */
+constexpr uint32_t RING_FACTOR = 4;
+constexpr uint32_t FULL_ENTRIES = UNCOMMITTED_CLIENT_MAX - UNCOMMITTED_SPARE;
 
 static uint64_t seen_position; /* Where the leader's log ended at the last step. */
 

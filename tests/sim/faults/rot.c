@@ -15,10 +15,10 @@
 
 #include <string.h>
 
-#define ROT_RANGE_MAX  6u      /* Entries in a range. */
-#define ROT_CRASH_PPM  100000u /* Of the corruptions. */
-#define ROT_PASSES     2u      /* Complete passes of each scrubber after the last corruption. */
-#define ROT_TIMEOUT_NS 30000000000ull
+constexpr uint32_t ROT_RANGE_MAX = 6;       /* Entries in a range. */
+constexpr uint32_t ROT_CRASH_PPM = 100'000; /* Of the corruptions. */
+constexpr uint32_t ROT_PASSES = 2; /* Complete passes of each scrubber after the last corruption. */
+constexpr uint64_t ROT_TIMEOUT_NS = 30'000'000'000;
 
 enum rot_kind {
     ROT_PAGE,

@@ -6,7 +6,7 @@
  */
 #include "tests/sim/sim.h"
 
-#define SLOW_PPM (1000000 / SLOW_CLOCK_FACTOR - 1000000)
+constexpr int SLOW_PPM = 1000000 / SLOW_CLOCK_FACTOR - 1000000;
 
 void slow_clock_end(struct sim *sim)
 {

@@ -10,10 +10,11 @@
 
 #include <string.h>
 
-#define SIGNS_MAX    3u /* A node drops the reply to a question that was long on its way. */
-#define AGAIN_NS     5000u
-#define RECORD_POLLS 8u   /* A leader gets a record in one of this many polls ... */
-#define RECORDS_MAX  200u /* ... until it has this many. */
+/* A node drops the reply to a question that was long on its way. */
+constexpr uint32_t SIGNS_MAX = 3;
+constexpr uint32_t AGAIN_NS = 5000;
+constexpr uint32_t RECORD_POLLS = 8;  /* A leader gets a record in one of this many polls ... */
+constexpr uint32_t RECORDS_MAX = 200; /* ... until it has this many. */
 
 alignas(PAGE_BYTES) static uint8_t page_buffer[PAGE_BYTES];
 

@@ -5,7 +5,7 @@
 
 #include "tests/sim/machine.h"
 
-#define SIM_TEST_BED_PORT 20000u /* Of every node in the file of a test bed. */
+constexpr uint32_t SIM_TEST_BED_PORT = 20000; /* Of every node in the file of a test bed. */
 
 enum sim_stray_kind {
     SIM_NEW_LOG,     /* A founder that was formatted with its first file. */

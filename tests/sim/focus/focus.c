@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 
-#define PRNG_STREAM 61u /* Of a seed's 64. */
+constexpr uint32_t PRNG_STREAM = 61; /* Of a seed's 64. */
 /* Of all seeds. Focused ones are short, so they take about half of the time. */
-#define FOCUSED_PERCENT 75u
-#define PAIRED_PERCENT  20u /* Of the focused seeds. */
+constexpr uint32_t FOCUSED_PERCENT = 75;
+constexpr uint32_t PAIRED_PERCENT = 20; /* Of the focused seeds. */
 
 /* These make a seed several times as long, so a world has them only by its own choice. */
 #define DEAR_FAULTS                                                                                \

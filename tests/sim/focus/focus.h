@@ -9,8 +9,9 @@
 
 #include "tests/sim/swarm.h"
 
-#define FOCUS_GOALS_MAX 6u
-#define FOCUS_DRAWN     UINT64_MAX /* As sim.forced_focuses: each seed draws its worlds. */
+constexpr uint32_t FOCUS_GOALS_MAX = 6;
+/* As sim.forced_focuses: each seed draws its worlds. */
+constexpr uint64_t FOCUS_DRAWN = UINT64_MAX;
 
 /* At least `percent` of a world's seeds reach `state`, which is a counter of SIM_COVERS. */
 struct sim_goal {

@@ -9,8 +9,8 @@
 
 #include <math.h>
 
-#define PACKET_BYTES  ((double)FRAME_BYTES_USUAL + SIM_PACKET_OVERHEAD_BYTES)
-#define SAMPLE_ROUNDS 16
+constexpr double PACKET_BYTES = (double)FRAME_BYTES_USUAL + SIM_PACKET_OVERHEAD_BYTES;
+constexpr int SAMPLE_ROUNDS = 16;
 
 static double seconds(uint64_t time_ns)
 {

@@ -24,7 +24,7 @@
 #include "engine/client/thole_embed.h"
 #include "tests/sim/sim.h"
 
-#define MIB (UINT64_C(1) << 20)
+constexpr uint64_t MIB = UINT64_C(1) << 20;
 
 struct latency_event {
     const char *name;

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#define LAYERS_MAX (SIM_ENDPOINTS_MAX + SIM_APPLICATIONS_MAX)
+constexpr uint32_t LAYERS_MAX = SIM_ENDPOINTS_MAX + SIM_APPLICATIONS_MAX;
 
 static struct nic *layers[LAYERS_MAX]; /* By endpoint. */
 

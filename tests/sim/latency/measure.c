@@ -5,9 +5,9 @@
 
 #include <stdio.h>
 
-#define SETTLE_NS     (20 * NS_PER_MS)
-#define LOOK_EVERY_NS (100 * NS_PER_US)
-#define FILL_BYTES    1024u
+constexpr uint64_t SETTLE_NS = 20 * NS_PER_MS;
+constexpr uint64_t LOOK_EVERY_NS = 100 * NS_PER_US;
+constexpr uint32_t FILL_BYTES = 1024;
 
 void latency_run(struct sim *sim, uint64_t duration_ns)
 {

@@ -10,7 +10,7 @@
 #include "engine/base/min_max.h"
 #include "engine/base/time/units.h"
 
-#define FLOW_QUEUE_FRAMES 512u
+constexpr uint32_t FLOW_QUEUE_FRAMES = 512;
 
 static uint64_t sending_ns(uint64_t frame_bytes, uint64_t bits_per_s)
 {

@@ -3,15 +3,15 @@
 
 #include "engine/base/time/units.h"
 
-#define MEASURE_NS       (300 * NS_PER_MS)
-#define LOSS_PPM         1000u
-#define PAUSE_COUNT      50u
-#define BULK_WRITERS     16u
-#define FAILOVERS        20u
-#define FAILOVER_WRITERS 16u
-#define TAIL_READERS     100u
+constexpr uint64_t MEASURE_NS = 300 * NS_PER_MS;
+constexpr uint32_t LOSS_PPM = 1000;
+constexpr uint32_t PAUSE_COUNT = 50;
+constexpr uint32_t BULK_WRITERS = 16;
+constexpr uint32_t FAILOVERS = 20;
+constexpr uint32_t FAILOVER_WRITERS = 16;
+constexpr uint32_t TAIL_READERS = 100;
 /* The wire, the iterations of both nodes, and the frames that the leader sends first. */
-#define HOP_NS (10 * NS_PER_US)
+constexpr uint64_t HOP_NS = 10 * NS_PER_US;
 
 static struct application *start_lone_writer(struct sim *sim, uint64_t pause_ns)
 {

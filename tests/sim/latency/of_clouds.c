@@ -3,7 +3,7 @@
 
 #include "engine/base/time/units.h"
 
-#define MEGABYTE 1e6
+constexpr double MEGABYTE = 1e6;
 
 static struct site site;
 

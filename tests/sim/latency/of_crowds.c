@@ -7,8 +7,8 @@
 
 #include "engine/base/time/units.h"
 
-#define FULL_RATE    UINT64_C(300000)
-#define RECORD_BYTES 256u
+constexpr uint64_t FULL_RATE = UINT64_C(300000);
+constexpr uint32_t RECORD_BYTES = 256;
 
 static void prepare_sockets(struct sim_swarm *swarm)
 {

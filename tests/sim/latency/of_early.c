@@ -3,9 +3,9 @@
 
 #include "engine/base/time/units.h"
 
-#define RECORD_BYTES   256u
-#define SAMPLE_COMMITS 300u
-#define CROWD_WRITERS  16u
+constexpr uint32_t RECORD_BYTES = 256;
+constexpr uint32_t SAMPLE_COMMITS = 300;
+constexpr uint32_t CROWD_WRITERS = 16;
 
 static uint64_t commit_ns; /* About the time of a durable commit in this event. */
 

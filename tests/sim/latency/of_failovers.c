@@ -3,11 +3,12 @@
 
 #include "engine/base/time/units.h"
 
-#define FAILOVERS     21u
-#define WRITE_NS      (200 * NS_PER_US)
-#define EXIT_NS       NS_PER_MS /* Until the kernel closes the sockets of a killed process. */
-#define OUTAGE_MAX_NS (30 * NS_PER_SEC)
-#define TAIL_NS       (30 * NS_PER_MS)
+constexpr uint32_t FAILOVERS = 21;
+constexpr uint64_t WRITE_NS = 200 * NS_PER_US;
+/* Until the kernel closes the sockets of a killed process. */
+constexpr uint64_t EXIT_NS = NS_PER_MS;
+constexpr uint64_t OUTAGE_MAX_NS = 30 * NS_PER_SEC;
+constexpr uint64_t TAIL_NS = 30 * NS_PER_MS;
 
 typedef void leader_fault(struct sim *sim, uint32_t leader);
 

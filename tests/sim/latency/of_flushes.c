@@ -6,7 +6,7 @@
 
 #include "engine/base/time/units.h"
 
-#define RECORD_BYTES 256u
+constexpr uint32_t RECORD_BYTES = 256;
 
 static void prepare(struct sim_swarm *swarm)
 {

@@ -4,8 +4,8 @@
 
 #include "engine/base/time/units.h"
 
-#define LARGE_BYTES  (1u << 20)
-#define MANY_WRITERS 48u
+constexpr uint32_t LARGE_BYTES = 1u << 20;
+constexpr uint32_t MANY_WRITERS = 48;
 
 /* One late commit delays about ten small records. So a p99.9 needs more than 10,000 of them, or
  * that commit alone decides it. */

@@ -4,13 +4,13 @@
 #include "engine/base/time/units.h"
 
 /* The bound of the usual writer's p99.9 beside an event. */
-#define TAIL_NS            (150 * NS_PER_US)
-#define MEASURE_NS         (300 * NS_PER_MS)
-#define CATCH_UP_NS        (1000 * NS_PER_MS)
-#define SESSION_COUNT      16000u
-#define STOP_MAX_NS        (10 * NS_PER_MS)
-#define ASK_EVERY_NS       (20 * NS_PER_MS)
-#define LARGE_RECORD_BYTES 60000u
+constexpr uint64_t TAIL_NS = 150 * NS_PER_US;
+constexpr uint64_t MEASURE_NS = 300 * NS_PER_MS;
+constexpr uint64_t CATCH_UP_NS = 1000 * NS_PER_MS;
+constexpr uint32_t SESSION_COUNT = 16000;
+constexpr uint64_t STOP_MAX_NS = 10 * NS_PER_MS;
+constexpr uint64_t ASK_EVERY_NS = 20 * NS_PER_MS;
+constexpr uint32_t LARGE_RECORD_BYTES = 60000;
 
 static void expect_tail(struct sim *sim, const struct application *writer)
 {

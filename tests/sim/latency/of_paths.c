@@ -3,7 +3,7 @@
 
 #include "engine/base/time/units.h"
 
-#define BULK_RECORD_BYTES 1024u
+constexpr uint32_t BULK_RECORD_BYTES = 1024;
 
 /* A round trip takes 1 ms between nodes, and 100 us from a client. */
 static void prepare_zones(struct sim_swarm *swarm)

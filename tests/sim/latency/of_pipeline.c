@@ -3,8 +3,8 @@
 
 #include "engine/base/time/units.h"
 
-#define WRITERS           16u
-#define BULK_RECORD_BYTES 1024u
+constexpr uint32_t WRITERS = 16;
+constexpr uint32_t BULK_RECORD_BYTES = 1024;
 
 /* ---- A light load. ---- */
 

@@ -12,17 +12,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SLACK          2
-#define LAG_BYTES      (8 * MIB) /* Twice what a node keeps in memory. */
-#define SAMPLE_RECORDS 2000u     /* Enough for a p99, and for a rate within a tenth. */
-#define SAMPLE_COMMITS 40u
-#define SPELL_COMMITS  200u
-#define HEAVY_LOSS_PPM 300000u
-#define OPERATOR_ID    1000u
+constexpr int SLACK = 2;
+constexpr uint64_t LAG_BYTES = 8 * MIB;   /* Twice what a node keeps in memory. */
+constexpr uint32_t SAMPLE_RECORDS = 2000; /* Enough for a p99, and for a rate within a tenth. */
+constexpr uint32_t SAMPLE_COMMITS = 40;
+constexpr uint32_t SPELL_COMMITS = 200;
+constexpr uint32_t HEAVY_LOSS_PPM = 300'000;
+constexpr uint32_t OPERATOR_ID = 1000;
 
-#define LOADS      2u
-#define HAPPENINGS 5u
-#define EVENTS     (SITE_KINDS * HAPPENINGS * LOADS)
+constexpr uint32_t LOADS = 2;
+constexpr uint32_t HAPPENINGS = 5;
+constexpr uint32_t EVENTS = SITE_KINDS * HAPPENINGS * LOADS;
 
 static const struct {
     const char *name;

@@ -6,7 +6,7 @@
 
 #include "engine/base/time/units.h"
 
-#define SAMPLE_COMMITS 60u
+constexpr uint32_t SAMPLE_COMMITS = 60;
 
 static void sample(struct sim *sim, const struct site *site, struct crowd writers)
 {

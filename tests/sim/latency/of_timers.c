@@ -7,9 +7,10 @@
 
 #include <stdio.h>
 
-#define ROUNDS        11u
-#define OUTAGE_MAX_NS (30 * NS_PER_SEC)
-#define HANDOVER_NS   (20 * NS_PER_MS) /* An election between zones, and the first commit. */
+constexpr uint32_t ROUNDS = 11;
+constexpr uint64_t OUTAGE_MAX_NS = 30 * NS_PER_SEC;
+/* An election between zones, and the first commit. */
+constexpr uint64_t HANDOVER_NS = 20 * NS_PER_MS;
 
 static struct site site;
 static struct {

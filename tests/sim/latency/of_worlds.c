@@ -11,11 +11,11 @@
 #include <math.h>
 #include <stdio.h>
 
-#define OFFERED_PERCENT 40u
-#define WARM_SAMPLES    2u
+constexpr uint32_t OFFERED_PERCENT = 40;
+constexpr uint32_t WARM_SAMPLES = 2;
 /* A state that the flows must reach may take this many samples. */
-#define PATIENT_SAMPLES    12u
-#define REPLAYED_BYTES_MIN (5 * MIB) /* More than the nodes keep in memory. */
+constexpr uint32_t PATIENT_SAMPLES = 12;
+constexpr uint64_t REPLAYED_BYTES_MIN = 5 * MIB; /* More than the nodes keep in memory. */
 
 static struct world world;
 

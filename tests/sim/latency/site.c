@@ -7,11 +7,11 @@
 #include <math.h>
 #include <stdio.h>
 
-#define SEGMENT_BYTES (4 * MIB)
+constexpr uint64_t SEGMENT_BYTES = 4 * MIB;
 /* Beyond its retention, a log with the default segments always has this much room. */
-#define SPARE_BYTES (2 * SEGMENT_BYTES_DEFAULT)
+constexpr uint32_t SPARE_BYTES = 2 * SEGMENT_BYTES_DEFAULT;
 /* A commit may find this much of another flow before it, at the disk and again on the path. */
-#define FOREIGN_BYTES (512.0 * 1024)
+constexpr double FOREIGN_BYTES = 512.0 * 1024;
 
 static const struct figures {
     double link_megabits_per_s;

@@ -8,9 +8,10 @@
 
 #include "tests/sim/latency/world.h"
 
-#define SITE_NODES         3u /* The spare machine has this number. */
-#define SITE_RECORD_BYTES  1024u
-#define SITE_PENDING_BYTES (8 * MIB) /* All writers together keep this much without an outcome. */
+constexpr uint32_t SITE_NODES = 3; /* The spare machine has this number. */
+constexpr uint32_t SITE_RECORD_BYTES = 1024;
+/* All writers together keep this much without an outcome. */
+constexpr uint64_t SITE_PENDING_BYTES = 8 * MIB;
 
 enum site_kind { SITE_RACK, SITE_LAB, SITE_SMALL_VOLUME, SITE_LARGE_VOLUME, SITE_KINDS };
 

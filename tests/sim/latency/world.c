@@ -7,17 +7,17 @@
 #include <math.h>
 #include <stdio.h>
 
-#define LINK_BITS_PER_S_MIN UINT64_C(2000000)
-#define LINK_BITS_PER_S_MAX UINT64_C(25000000000)
-#define TRIP_MIN_NS         (10 * NS_PER_US)
-#define TRIP_MAX_NS         (200 * NS_PER_MS)
-#define CLIENTS_MAX         64u
+constexpr uint64_t LINK_BITS_PER_S_MIN = UINT64_C(2000000);
+constexpr uint64_t LINK_BITS_PER_S_MAX = UINT64_C(25000000000);
+constexpr uint64_t TRIP_MIN_NS = 10 * NS_PER_US;
+constexpr uint64_t TRIP_MAX_NS = 200 * NS_PER_MS;
+constexpr uint32_t CLIENTS_MAX = 64;
 
 /* A world in which one sample moves more is drawn again, because it would take many seconds. A
  * record costs the simulator about as much as RECORD_COST_BYTES of payload, and a poll twice that.
  */
-#define SAMPLE_BYTES_MAX  (40.0 * MIB)
-#define RECORD_COST_BYTES 100u
+constexpr double SAMPLE_BYTES_MAX = 40.0 * MIB;
+constexpr uint32_t RECORD_COST_BYTES = 100;
 
 /* Each order of magnitude is equally likely. */
 static uint64_t draw_scale(struct prng *prng, uint64_t min, uint64_t max)

@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#define DEAF_ELECTIONS 20u /* A longer time limit would outlast the faults. */
+constexpr uint32_t DEAF_ELECTIONS = 20; /* A longer time limit would outlast the faults. */
 
 static void note_durable(struct library *library, struct sim_replicated record, uint32_t epoch)
 {

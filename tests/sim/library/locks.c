@@ -12,8 +12,8 @@
 
 #include <errno.h>
 
-#define LEASE_MAX_NS (4u * THOLE_LEASE_MIN_NS)
-#define SLOW_LEASES  4u /* The time after which an acquisition may count as too slow. */
+constexpr uint64_t LEASE_MAX_NS = 4u * THOLE_LEASE_MIN_NS;
+constexpr uint32_t SLOW_LEASES = 4; /* The time after which an acquisition may count as too slow. */
 
 /* A clock that skips time would break the leases of others, and a herd could end the sessions. */
 void locks_configure(struct library *library)

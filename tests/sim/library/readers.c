@@ -7,8 +7,8 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#define NEAR_RECORDS 64u
-#define COPY_RECORDS 16u
+constexpr uint32_t NEAR_RECORDS = 64;
+constexpr uint32_t COPY_RECORDS = 16;
 
 /* ---- Opening and closing. ---- */
 

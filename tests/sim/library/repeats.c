@@ -9,9 +9,9 @@
 
 #include <inttypes.h>
 
-#define NEAR_RECORDS    32u
-#define FAR_RECORDS     200u /* The session has forgotten the offsets of some. */
-#define LOOKALIKE_TRIES 4096u
+constexpr uint32_t NEAR_RECORDS = 32;
+constexpr uint32_t FAR_RECORDS = 200; /* The session has forgotten the offsets of some. */
+constexpr uint32_t LOOKALIKE_TRIES = 4096;
 
 /* By the number of a payload of this program: the payload whose bytes it has; 0: its own. */
 static uint64_t originals[SIM_PROGRAM_RECORDS + LIBRARY_RECORDS_MAX];

@@ -3,8 +3,8 @@
  */
 #include "tests/sim/sim.h"
 
-#define STREAM         63u /* Of the seed's random numbers. */
-#define STEP_ELECTIONS 10u /* The longest time between two steps of a clock. */
+constexpr uint32_t STREAM = 63;         /* Of the seed's random numbers. */
+constexpr uint32_t STEP_ELECTIONS = 10; /* The longest time between two steps of a clock. */
 
 static void step(struct sim *sim, struct sim_wall_clock *wall)
 {

@@ -7,7 +7,7 @@
 #include "tests/sim/bounds.h"
 
 /* The true date is this plus the virtual time. */
-#define SIM_DATE_NS INT64_C(1800000000000000000)
+constexpr int64_t SIM_DATE_NS = INT64_C(1800000000000000000);
 
 struct sim;
 

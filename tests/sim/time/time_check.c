@@ -5,7 +5,7 @@
 
 #include "engine/log/replicated_state.h"
 
-#define ROUNDING_NS 1000u /* A vote has whole microseconds. */
+constexpr uint32_t ROUNDING_NS = 1000; /* A vote has whole microseconds. */
 
 /* The highest error that the clocks of most of these voters have reached. */
 static int64_t majority_error_ns(const struct sim *sim, raft_set voters)

@@ -6,7 +6,7 @@
 #include "engine/client/writer/writer.h"
 #include "tests/support/replica_world.h"
 
-#define LINK_QUEUE_FRAMES 1024u
+constexpr uint32_t LINK_QUEUE_FRAMES = 1024;
 
 struct link_queue {
     uint32_t head;

@@ -5,11 +5,11 @@
 #include "engine/client/writer/writer.h"
 #include "tests/support/requests/session_model.h"
 
-#define WRITERS_STEP_NS     100000u
-#define WRITERS_TIMEOUT_NS  2000000000u
-#define WRITERS_RECORDS_MAX 32768u
-#define WRITERS_TEXT_BYTES  128u
-#define WRITERS_CLIENT_ID   0x77u
+constexpr uint32_t WRITERS_STEP_NS = 100'000;
+constexpr uint32_t WRITERS_TIMEOUT_NS = 2'000'000'000;
+constexpr uint32_t WRITERS_RECORDS_MAX = 32768;
+constexpr uint32_t WRITERS_TEXT_BYTES = 128;
+constexpr uint32_t WRITERS_CLIENT_ID = 0x77;
 
 /* A writer, and the outcomes that it has reported. */
 struct author {

@@ -6,8 +6,8 @@
 #include "engine/replica/requests/batcher.h"
 #include "tests/support/loop_nic.h"
 
-#define BATCHER_CLUSTER 5u
-#define BATCHER_CLIENT  9u /* The client's random id. */
+constexpr uint32_t BATCHER_CLUSTER = 5;
+constexpr uint32_t BATCHER_CLIENT = 9; /* The client's random id. */
 
 struct batcher_fixture {
     struct mem mem;

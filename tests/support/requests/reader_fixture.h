@@ -7,13 +7,13 @@
 #include "engine/replica/requests/reader.h"
 #include "tests/support/loop_nic.h"
 
-#define CLUSTER    77u
-#define IMAGE      (48u << 20)
-#define FRAME      1472u
-#define LARGE      40000u
-#define PER_ENTRY  3u  /* Records in a small entry. */
-#define PER_FRAME  10u /* Records of 100 bytes that fit a reply. */
-#define FIRST_TERM 4u
+constexpr uint32_t CLUSTER = 77;
+constexpr uint32_t IMAGE = 48u << 20;
+constexpr uint32_t FRAME = 1472;
+constexpr uint32_t LARGE = 40000;
+constexpr uint32_t PER_ENTRY = 3;  /* Records in a small entry. */
+constexpr uint32_t PER_FRAME = 10; /* Records of 100 bytes that fit a reply. */
+constexpr uint32_t FIRST_TERM = 4;
 
 struct fixture {
     struct mem mem;

@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#define CLUSTER 5u
+constexpr uint32_t CLUSTER = 5;
 
 /* An entry under construction, and where the next one begins. */
 struct entry_builder {

@@ -14,9 +14,9 @@
 #include "engine/replica/requests/staging.h"
 #include "tests/support/client/model_nodes.h"
 
-#define SESSION_MODEL_LOG     65536u
-#define SESSION_MODEL_MAX     16u
-#define SESSION_MODEL_ANSWERS 4096u
+constexpr uint32_t SESSION_MODEL_LOG = 65536;
+constexpr uint32_t SESSION_MODEL_MAX = 16;
+constexpr uint32_t SESSION_MODEL_ANSWERS = 4096;
 
 struct model_entry {
     uint8_t kind; /* enum record_kind, or MODEL_EXPIRE */
@@ -31,7 +31,7 @@ struct model_entry {
     uint8_t *payload;
 };
 
-#define MODEL_EXPIRE 100u
+constexpr uint32_t MODEL_EXPIRE = 100;
 
 struct model_session {
     uint64_t id;

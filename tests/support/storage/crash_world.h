@@ -18,21 +18,21 @@
 
 #include <stdint.h>
 
-#define CLUSTER       0x9f3c0a4e5b6d7788ull
-#define STORE         0x1122334455667788ull
-#define NODE          1u
-#define SEGMENT_PAGES 8u
-#define SEGMENTS      5u
-#define WINDOW_PAGES  8u
-#define RECORD_PAGES  4u
-#define ENTRIES_MAX   512u
-#define LOGS_MAX      160u
-#define WRITE_SLOTS   16u
-#define WRITE_PAGES   12u
-#define IDLE_STEP_NS  2000000u
-#define STEP_NS       1000u
-#define PERCENT       10000u /* As a probability in millionths. */
-#define DISK_BYTES    (2u * 1024 * 1024 + (uint64_t)SEGMENTS * SEGMENT_PAGES * PAGE_BYTES)
+constexpr uint64_t CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint64_t STORE = 0x1122334455667788;
+constexpr uint32_t NODE = 1;
+constexpr uint32_t SEGMENT_PAGES = 8;
+constexpr uint32_t SEGMENTS = 5;
+constexpr uint32_t WINDOW_PAGES = 8;
+constexpr uint32_t RECORD_PAGES = 4;
+constexpr uint32_t ENTRIES_MAX = 512;
+constexpr uint32_t LOGS_MAX = 160;
+constexpr uint32_t WRITE_SLOTS = 16;
+constexpr uint32_t WRITE_PAGES = 12;
+constexpr uint32_t IDLE_STEP_NS = 2'000'000;
+constexpr uint32_t STEP_NS = 1000;
+constexpr uint32_t PERCENT = 10000; /* As a probability in millionths. */
+constexpr uint64_t DISK_BYTES = 2u * 1024 * 1024 + (uint64_t)SEGMENTS * SEGMENT_PAGES * PAGE_BYTES;
 
 struct mix {
     const char *name;

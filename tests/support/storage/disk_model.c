@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MARK_TOUCHED    1u
-#define MARK_UNREADABLE 2u
-#define MILLION         1000000u
+constexpr uint32_t MARK_TOUCHED = 1;
+constexpr uint32_t MARK_UNREADABLE = 2;
+constexpr uint32_t MILLION = 1'000'000;
 
 static struct disk_model *of_disk(struct disk *disk)
 {

@@ -15,8 +15,8 @@
 
 #include <stdint.h>
 
-#define DISK_MODEL_SECTOR_BYTES 512u
-#define DISK_MODEL_ALIVE        UINT32_MAX
+constexpr uint32_t DISK_MODEL_SECTOR_BYTES = 512;
+constexpr uint32_t DISK_MODEL_ALIVE = UINT32_MAX;
 
 struct disk_model {
     struct disk disk; /* The common interface; must be first. */

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define POLLS_MAX 64u
+constexpr uint32_t POLLS_MAX = 64;
 
 void log_open_disk(struct log_fixture *log)
 {

@@ -13,15 +13,15 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/storage/disk_model.h"
 
-#define LOG_CLUSTER       0x9f3c0a4e5b6d7788ull
-#define LOG_STORE         0x1122334455667788ull
-#define LOG_NODE          2u
-#define LOG_SEGMENT_PAGES 8u
-#define LOG_SEGMENTS      5u
-#define LOG_WINDOW_PAGES  8u
-#define LOG_ENTRIES_MAX   64u
-#define LOG_RING_BYTES    ((uint64_t)LOG_SEGMENTS * LOG_SEGMENT_PAGES * PAGE_BYTES)
-#define LOG_DISK_BYTES    (2u * 1024 * 1024 + LOG_RING_BYTES)
+constexpr uint64_t LOG_CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint64_t LOG_STORE = 0x1122334455667788;
+constexpr uint32_t LOG_NODE = 2;
+constexpr uint32_t LOG_SEGMENT_PAGES = 8;
+constexpr uint32_t LOG_SEGMENTS = 5;
+constexpr uint32_t LOG_WINDOW_PAGES = 8;
+constexpr uint32_t LOG_ENTRIES_MAX = 64;
+constexpr uint64_t LOG_RING_BYTES = (uint64_t)LOG_SEGMENTS * LOG_SEGMENT_PAGES * PAGE_BYTES;
+constexpr uint64_t LOG_DISK_BYTES = 2u * 1024 * 1024 + LOG_RING_BYTES;
 
 /* One test in a program's list. The program's fixture_open() prepares its log. */
 #define LOG_TEST(test) ((struct CMUnitTest){#test, test, fixture_open, log_teardown, nullptr})

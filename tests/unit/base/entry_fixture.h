@@ -4,9 +4,9 @@
 
 #include "engine/base/entry.h"
 
-#define CLUSTER  0x9f3c0a4e5b6d7788ull
-#define POSITION (5 * (uint64_t)PAGE_BYTES)
-#define TERM     0x0000000700000003ull
+constexpr uint64_t CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint64_t POSITION = 5 * (uint64_t)PAGE_BYTES;
+constexpr uint64_t TERM = 0x0000000700000003;
 
 extern alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
 extern uint8_t payload[RECORD_BYTES_MAX];

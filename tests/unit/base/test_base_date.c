@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NOW_NS 1798459200000000000ull /* 2026-12-28 12:00 UTC */
+constexpr uint64_t NOW_NS = 1'798'459'200'000'000'000; /* 2026-12-28 12:00 UTC */
 
 /* `expected` is a part of the formatted time, or of the error. */
 static void assert_gives(const char *text, const char *expected)

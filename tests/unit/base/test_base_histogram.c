@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SAMPLES 20000u
+constexpr uint32_t SAMPLES = 20000;
 
 static struct histogram histogram;
 static struct histogram other;

@@ -4,9 +4,9 @@
 
 #include <string.h>
 
-#define CLUSTER      7u
-#define SESSION      9u
-#define PORTIONS_MAX 28u
+constexpr uint32_t CLUSTER = 7;
+constexpr uint32_t SESSION = 9;
+constexpr uint32_t PORTIONS_MAX = 28;
 
 static uint8_t batch[LARGE_BATCH_BYTES_MAX];
 static alignas(8) uint8_t entries[PORTIONS_MAX][ENTRY_BYTES_MAX];

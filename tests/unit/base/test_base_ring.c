@@ -8,8 +8,8 @@
 #include <pthread.h>
 #include <sched.h>
 
-#define CAPACITY     8u
-#define THREAD_COUNT 200000u /* Elements that pass between the threads. */
+constexpr uint32_t CAPACITY = 8;
+constexpr uint32_t THREAD_COUNT = 200'000; /* Elements that pass between the threads. */
 
 struct element {
     uint64_t number;

@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-#define CLUSTER 7u
-#define SEEDS   200u
+constexpr uint32_t CLUSTER = 7;
+constexpr uint32_t SEEDS = 200;
 
 static alignas(8) uint8_t entry[ENTRY_BYTES_MAX];
 static struct entry_runs runs;

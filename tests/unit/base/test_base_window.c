@@ -5,11 +5,11 @@
 #include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
-#define KIB         1024u
-#define MIB         (1024u * KIB)
-#define FRAME_BYTES KIB
-#define BYTES_MIN   (4 * KIB)
-#define BYTES_MAX   (16 * MIB)
+constexpr uint32_t KIB = 1024;
+constexpr uint32_t MIB = 1024u * KIB;
+constexpr uint32_t FRAME_BYTES = KIB;
+constexpr uint32_t BYTES_MIN = 4 * KIB;
+constexpr uint32_t BYTES_MAX = 16 * MIB;
 
 struct sender {
     struct window window;

@@ -5,8 +5,8 @@
 #include <math.h>
 #include <string.h>
 
-#define CAPACITY_PER_S 130000u
-#define RUNS_MAX       64u
+constexpr uint32_t CAPACITY_PER_S = 130'000;
+constexpr uint32_t RUNS_MAX = 64;
 
 static struct plan plan;
 static struct sweep sweep;

@@ -14,11 +14,11 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define BEGIN_NS    (7 * NS_PER_SEC)
-#define RECORDS_MAX 20000u
-#define WINDOW_MAX  1024u
-#define STALLS_MAX  3u
-#define LOST_NS     NS_PER_SEC /* Then the sender gives a lost record up. */
+constexpr uint64_t BEGIN_NS = 7 * NS_PER_SEC;
+constexpr uint32_t RECORDS_MAX = 20000;
+constexpr uint32_t WINDOW_MAX = 1024;
+constexpr uint32_t STALLS_MAX = 3;
+constexpr uint64_t LOST_NS = NS_PER_SEC; /* Then the sender gives a lost record up. */
 
 enum fate { FATE_ACKED, FATE_REFUSED, FATE_LOST };
 

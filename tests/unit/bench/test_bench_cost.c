@@ -6,7 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define WORK_NS 10000000ull
+constexpr uint64_t WORK_NS = 10'000'000;
 
 static uint64_t own_cpu_ns(void)
 {

@@ -3,7 +3,7 @@
 #include "engine/base/mem_gaps.h"
 #include "tests/support/cmocka.h"
 
-#define HUGE_BYTES (2ull * 1024 * 1024)
+constexpr uint64_t HUGE_BYTES = 2ull * 1024 * 1024;
 
 /* The kernel maps a huge page only for an aligned range that lies wholly within the mapping, and
  * Linux 6.1 does not align a mapping. */

@@ -8,8 +8,8 @@
 
 #include <stdlib.h>
 
-#define RECORD_BYTES 24u
-#define END          UINT64_MAX
+constexpr uint32_t RECORD_BYTES = 24;
+constexpr uint64_t END = UINT64_MAX;
 
 static struct ledger ledger;
 static struct verify checked;

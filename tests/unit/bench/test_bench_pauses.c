@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#define TICK_NS (2 * NS_PER_MS)
+constexpr uint64_t TICK_NS = 2 * NS_PER_MS;
 
 static struct mem mem;
 static struct pauses pauses;

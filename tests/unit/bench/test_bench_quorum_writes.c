@@ -5,9 +5,9 @@
 #include "engine/base/limits.h"
 #include "tests/support/cmocka.h"
 
-#define FAST_NS  (200 * NS_PER_US)
-#define STALL_NS (600 * NS_PER_MS)
-#define WRITES   1000u
+constexpr uint64_t FAST_NS = 200 * NS_PER_US;
+constexpr uint64_t STALL_NS = 600 * NS_PER_MS;
+constexpr uint32_t WRITES = 1000;
 
 static struct voter_writes voters[VOTERS_MAX];
 

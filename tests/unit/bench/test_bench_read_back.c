@@ -9,8 +9,8 @@
 #include <errno.h>
 #include <string.h>
 
-#define RECORD_BYTES 16u
-#define RECORDS_MAX  (READ_BACK_RECORDS + 8u)
+constexpr uint32_t RECORD_BYTES = 16;
+constexpr uint32_t RECORDS_MAX = READ_BACK_RECORDS + 8u;
 
 static struct read_back load;
 static struct {

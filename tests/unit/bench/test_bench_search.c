@@ -6,7 +6,7 @@
 
 #include "tests/support/cmocka.h"
 
-#define RATE_MAX 100000000u
+constexpr uint32_t RATE_MAX = 100'000'000;
 
 /* A system meets the objective from `from` to `to`, and keeps up until `capacity`. */
 struct curve {

@@ -2,8 +2,8 @@
 #include "bench/readers/tally.h"
 #include "tests/support/cmocka.h"
 
-#define FIRST_OFFSET 100u
-#define ACKED        4u /* Sequences 1 to 4, at consecutive offsets. */
+constexpr uint32_t FIRST_OFFSET = 100;
+constexpr uint32_t ACKED = 4; /* Sequences 1 to 4, at consecutive offsets. */
 
 static struct tally_reader reader;
 

@@ -8,11 +8,11 @@
 #include <string.h>
 #include <zlib.h>
 
-#define CLUSTER      0x9f3c0a4e5b6d7788ull
-#define SEED         5u
-#define RECORD_BYTES 100u
-#define NODES        3u
-#define DISK_BYTES   (8u << 20)
+constexpr uint64_t CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint32_t SEED = 5;
+constexpr uint32_t RECORD_BYTES = 100;
+constexpr uint32_t NODES = 3;
+constexpr uint32_t DISK_BYTES = 8u << 20;
 
 static uint64_t store_of(uint32_t node)
 {

@@ -9,10 +9,10 @@
 #include <sched.h>
 #include <time.h>
 
-#define WORK_NS  20000000ull
-#define GAPS_MAX 500u
-#define NAP_NS   1000000
-#define NAPS_MAX 10000u
+constexpr uint64_t WORK_NS = 20'000'000;
+constexpr uint32_t GAPS_MAX = 500;
+constexpr int NAP_NS = 1'000'000;
+constexpr uint32_t NAPS_MAX = 10000;
 
 static struct mem mem;
 static struct watcher watcher;

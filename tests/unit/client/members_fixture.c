@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define CLUSTER 0x9f3cu
+constexpr uint32_t CLUSTER = 0x9f3c;
 
 static struct loop_net net;
 static struct mem mem;

@@ -6,8 +6,9 @@
 #include "engine/client/protocol/client_internal.h"
 #include "tests/support/cmocka.h"
 
-#define HOSTS  5u /* Hosts 1 to 5 have the first ports, and the client has the next one. */
-#define CLIENT 0x77u
+/* Hosts 1 to 5 have the first ports, and the client has the next one. */
+constexpr uint32_t HOSTS = 5;
+constexpr uint32_t CLIENT = 0x77;
 
 extern struct client *client;
 extern uint64_t now_ns;

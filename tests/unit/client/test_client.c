@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FRAMES_MAX 256u
-#define CLUSTER    0x9f3cu
-#define CLIENT_ID  0x77u
-#define NODE_COUNT 3u
-#define TIMEOUT_NS 1000000u
+constexpr uint32_t FRAMES_MAX = 256;
+constexpr uint32_t CLUSTER = 0x9f3c;
+constexpr uint32_t CLIENT_ID = 0x77;
+constexpr uint32_t NODE_COUNT = 3;
+constexpr uint32_t TIMEOUT_NS = 1'000'000;
 
 /* A port whose other end is the test. */
 struct nic_end {

@@ -6,10 +6,10 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/loop_nic.h"
 
-#define NODES   3u
-#define PORT    (NODES + 1u) /* The client's port, behind those of the nodes. */
-#define CLUSTER 0x9f3cu
-#define CLIENT  0x77u
+constexpr uint32_t NODES = 3;
+constexpr uint32_t PORT = NODES + 1u; /* The client's port, behind those of the nodes. */
+constexpr uint32_t CLUSTER = 0x9f3c;
+constexpr uint32_t CLIENT = 0x77;
 
 struct fixture {
     struct loop_net net;

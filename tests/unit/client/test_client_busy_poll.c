@@ -2,9 +2,9 @@
 #include "engine/client/protocol/busy_poll.h"
 #include "tests/support/cmocka.h"
 
-#define FAST_NS (BUSY_POLL_NS / 5)
-#define SLOW_NS (BUSY_POLL_NS * 3ull)
-#define WAITS   100000u
+constexpr uint32_t FAST_NS = BUSY_POLL_NS / 5;
+constexpr uint64_t SLOW_NS = BUSY_POLL_NS * 3ull;
+constexpr uint32_t WAITS = 100'000;
 
 struct world {
     struct busy_poll busy;

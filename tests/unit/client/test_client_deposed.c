@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define LEASE_NS 400000000ull
+constexpr uint64_t LEASE_NS = 400'000'000;
 
 /* The former leader has missed the opening of the session, and its answer arrives first. */
 static void child_does_not_believe_a_deposed_leader_that_lacks_the_session(void **state)

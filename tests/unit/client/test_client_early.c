@@ -13,8 +13,8 @@
 #include <string.h>
 #include <time.h>
 
-#define STEP_NS    50000u
-#define TIMEOUT_MS 3000u
+constexpr uint32_t STEP_NS = 50000;
+constexpr uint32_t TIMEOUT_MS = 3000;
 
 static struct world *w;
 static struct thole *client;

@@ -3,7 +3,7 @@
 #include "tests/support/client/client_world.h"
 #include "tests/support/log_space.h"
 
-#define RECORD_BYTES 100u
+constexpr uint32_t RECORD_BYTES = 100;
 
 static void run(struct client_world *c, uint32_t steps)
 {

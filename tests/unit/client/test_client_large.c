@@ -8,8 +8,8 @@
 
 #include <string.h>
 
-#define BYTES     1000000u
-#define STEPS_MAX 200000u
+constexpr uint32_t BYTES = 1'000'000;
+constexpr uint32_t STEPS_MAX = 200'000;
 
 static void check_record(void *context, const struct fetch_record *record)
 {

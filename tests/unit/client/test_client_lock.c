@@ -5,8 +5,8 @@
 #include "tests/support/client/writers.h"
 #include "tests/support/cmocka.h"
 
-#define LEASE_NS   400000000ull
-#define ATTEMPT_NS (LEASE_NS / 2)
+constexpr uint64_t LEASE_NS = 400'000'000;
+constexpr uint64_t ATTEMPT_NS = LEASE_NS / 2;
 
 enum { HOLDER, STANDBY };
 

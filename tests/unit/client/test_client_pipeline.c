@@ -5,8 +5,8 @@
 #include "tests/support/cmocka.h"
 
 /* After this many records of 4 KiB a window has doubled twice. */
-#define WARM_RECORDS 14u
-#define WARM_BYTES   (4u * WINDOW_FIRST_BYTES)
+constexpr uint32_t WARM_RECORDS = 14;
+constexpr uint32_t WARM_BYTES = 4u * WINDOW_FIRST_BYTES;
 
 static struct client_world *open_writers(uint32_t count)
 {

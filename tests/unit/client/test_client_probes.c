@@ -5,8 +5,8 @@
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
 
-#define WARM_RECORDS 50u
-#define STEPS_MAX    1000000u
+constexpr uint32_t WARM_RECORDS = 50;
+constexpr uint32_t STEPS_MAX = 1'000'000;
 
 static void run(struct client_world *c, uint64_t duration_ns)
 {

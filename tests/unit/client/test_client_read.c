@@ -8,12 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CLIENT_ID 0x77u
-#define STEP_NS   100000u
-#define STEPS_MAX 200000u
+constexpr uint32_t CLIENT_ID = 0x77;
+constexpr uint32_t STEP_NS = 100'000;
+constexpr uint32_t STEPS_MAX = 200'000;
 
-#define TIMEOUT_NS 1000000000u
-#define ABSENCE_NS (20ull * TIMEOUT_NS)
+constexpr uint32_t TIMEOUT_NS = 1'000'000'000;
+constexpr uint64_t ABSENCE_NS = 20ull * TIMEOUT_NS;
 
 struct fixture {
     struct cluster_model *model;

@@ -4,9 +4,9 @@
 #include "tests/support/client/client_world.h"
 #include "tests/support/cmocka.h"
 
-#define DELAY_NS    (10 * WORLD_STEP_NS)
-#define JITTER_NS   (4 * WORLD_STEP_NS)
-#define LARGE_BYTES 500000u
+constexpr uint32_t DELAY_NS = 10 * WORLD_STEP_NS;
+constexpr uint32_t JITTER_NS = 4 * WORLD_STEP_NS;
+constexpr uint32_t LARGE_BYTES = 500'000;
 
 static struct client_world *c;
 static const struct writer *writer;

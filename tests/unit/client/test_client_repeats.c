@@ -12,11 +12,11 @@
 #include <string.h>
 #include <time.h>
 
-#define STEP_NS      50000u
-#define TIMEOUT_MS   400u
-#define PAUSE_FRAMES 40u
-#define RECORD_COUNT 600u
-#define RECORD_BYTES 1000u /* So a frame has about one record. */
+constexpr uint32_t STEP_NS = 50000;
+constexpr uint32_t TIMEOUT_MS = 400;
+constexpr uint32_t PAUSE_FRAMES = 40;
+constexpr uint32_t RECORD_COUNT = 600;
+constexpr uint32_t RECORD_BYTES = 1000; /* So a frame has about one record. */
 
 /* After trim(): the numbers of the session's newest records, which the log still has. */
 constexpr uint32_t KEPT = RECORD_COUNT + 1;

@@ -12,11 +12,11 @@
 
 #include <errno.h>
 
-#define KIND_OFFSET 6u  /* In the frame header. */
-#define POLLS       16u /* Enough to find the leader, and to complete a request there. */
-#define SELDOM_MS   3000u
-#define TAILS       100u
-#define LEASE_POLLS 20u /* What thole.h asks of a holder. */
+constexpr uint32_t KIND_OFFSET = 6; /* In the frame header. */
+constexpr uint32_t POLLS = 16; /* Enough to find the leader, and to complete a request there. */
+constexpr uint32_t SELDOM_MS = 3000;
+constexpr uint32_t TAILS = 100;
+constexpr uint32_t LEASE_POLLS = 20; /* What thole.h asks of a holder. */
 
 static struct fixture {
     struct world *world;

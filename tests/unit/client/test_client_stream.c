@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#define RECORDS   5000u /* More than the log in memory holds. */
-#define STEPS_MAX 1000000u
+constexpr uint32_t RECORDS = 5000; /* More than the log in memory holds. */
+constexpr uint32_t STEPS_MAX = 1'000'000;
 
 struct reading {
     struct client_world *c;

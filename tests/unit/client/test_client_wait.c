@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define POLLS_MAX 10u /* This many take BUSY_POLL_NS. */
+constexpr uint32_t POLLS_MAX = 10; /* This many take BUSY_POLL_NS. */
 
 static struct world {
     struct thole *client;

@@ -4,10 +4,10 @@
 #include "engine/base/prng.h"
 #include "tests/support/cmocka.h"
 
-#define LIMIT_NS   1600000000u
-#define STEP_NS    (LIMIT_NS / WAIT_STEPS)
-#define START_NS   5000000000u
-#define ABSENCE_NS (100ull * LIMIT_NS)
+constexpr uint32_t LIMIT_NS = 1'600'000'000;
+constexpr uint32_t STEP_NS = LIMIT_NS / WAIT_STEPS;
+constexpr uint64_t START_NS = 5'000'000'000;
+constexpr uint64_t ABSENCE_NS = 100ull * LIMIT_NS;
 
 static struct wait_limit begin(void)
 {

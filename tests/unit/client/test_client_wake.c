@@ -13,8 +13,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define THREADS 4u
-#define ROUNDS  500u
+constexpr uint32_t THREADS = 4;
+constexpr uint32_t ROUNDS = 500;
 
 static struct fixture {
     struct loop_net net;

@@ -7,10 +7,10 @@
 
 #include <errno.h>
 
-#define STEP_NS    100000u /* The delay of every frame. */
-#define TIMEOUT_NS (4 * NS_PER_SEC)
-#define AGE_NS     (4 * NS_PER_SEC)
-#define CROWD      1000u
+constexpr uint32_t STEP_NS = 100'000; /* The delay of every frame. */
+constexpr uint64_t TIMEOUT_NS = 4 * NS_PER_SEC;
+constexpr uint64_t AGE_NS = 4 * NS_PER_SEC;
+constexpr uint32_t CROWD = 1000;
 
 static struct fixture {
     struct world *world;

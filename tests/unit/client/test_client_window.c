@@ -12,14 +12,14 @@
 
 #include <stdio.h>
 
-#define SEED        31u
-#define KIB         1024u
-#define MIB         (1024u * KIB)
-#define FRAME_BYTES KIB
-#define FRAME_NS    (40 * NS_PER_US) /* The link carries 25 frames in a millisecond. */
-#define BYTES_MIN   (4 * KIB)
-#define BYTES_MAX   (16 * MIB)
-#define FRAMES_MAX  (BYTES_MAX / FRAME_BYTES)
+constexpr uint32_t SEED = 31;
+constexpr uint32_t KIB = 1024;
+constexpr uint32_t MIB = 1024u * KIB;
+constexpr uint32_t FRAME_BYTES = KIB;
+constexpr uint64_t FRAME_NS = 40 * NS_PER_US; /* The link carries 25 frames in a millisecond. */
+constexpr uint32_t BYTES_MIN = 4 * KIB;
+constexpr uint32_t BYTES_MAX = 16 * MIB;
+constexpr uint32_t FRAMES_MAX = BYTES_MAX / FRAME_BYTES;
 
 struct flight {
     uint64_t sent_ns;

@@ -405,7 +405,7 @@ static void unknown_leader_is_reported(void **state)
 
 /* ---- Stopped clients and busy callers. ---- */
 
-#define ABSENCE_NS (20ull * WRITERS_TIMEOUT_NS)
+constexpr uint64_t ABSENCE_NS = 20ull * WRITERS_TIMEOUT_NS;
 
 static void stopped_client_continues(void **state)
 {

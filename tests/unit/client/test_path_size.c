@@ -9,8 +9,8 @@
 
 #include <string.h>
 
-#define NARROW_BYTES 1252u /* Of an MTU of 1280. */
-#define STEPS_MAX    200000u
+constexpr uint32_t NARROW_BYTES = 1252; /* Of an MTU of 1280. */
+constexpr uint32_t STEPS_MAX = 200'000;
 
 /* Probe a path until the search has ended. Returns the number of probes. */
 static uint32_t search(struct path_size *size, uint32_t path_bytes, uint64_t trip_ns)

@@ -8,12 +8,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define RECORDS_MAX 96u
-#define SESSION     3u
-#define OTHER       20000u
-#define NEVER       1000000u /* Bytes that no record has. */
-#define NONE        UINT64_MAX
-#define LOG_COUNT   2000u
+constexpr uint32_t RECORDS_MAX = 96;
+constexpr uint32_t SESSION = 3;
+constexpr uint32_t OTHER = 20000;
+constexpr uint32_t NEVER = 1'000'000; /* Bytes that no record has. */
+constexpr uint64_t NONE = UINT64_MAX;
+constexpr uint32_t LOG_COUNT = 2000;
 
 /* What the session has done with one number. */
 struct use {

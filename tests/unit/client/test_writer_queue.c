@@ -4,10 +4,10 @@
 #include "engine/base/prng.h"
 #include "tests/support/cmocka.h"
 
-#define SEED       17u
-#define MIB        (1u << 20)
-#define RING_BYTES (8u * MIB)
-#define UNIT_BYTES 16384u /* Of a record with its header. */
+constexpr uint32_t SEED = 17;
+constexpr uint32_t MIB = 1u << 20;
+constexpr uint32_t RING_BYTES = 8u * MIB;
+constexpr uint32_t UNIT_BYTES = 16384; /* Of a record with its header. */
 
 static struct mem mem;
 static struct writer_queue queue;

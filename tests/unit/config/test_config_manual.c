@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define WORD_BYTES 32u
+constexpr uint32_t WORD_BYTES = 32;
 
 static struct row {
     char section[WORD_BYTES];

@@ -10,9 +10,9 @@
 #include <string.h>
 #include <time.h>
 
-#define FOUND_IPV4        0x0a000007u
-#define SHORTEST_PAUSE_NS 100000000u
-#define POLLS_MAX         30000u
+constexpr uint32_t FOUND_IPV4 = 0x0a000007;
+constexpr uint32_t SHORTEST_PAUSE_NS = 100'000'000;
+constexpr uint32_t POLLS_MAX = 30000;
 
 static atomic_bool is_server_down = true; /* The name server of "late.test". */
 static atomic_bool was_late_asked;

@@ -6,9 +6,9 @@
 
 #include <string.h>
 
-#define OURS   100u /* Log ids. The store of a node is the id of its log plus its own. */
-#define THEIRS 200u
-#define ROUNDS (IDENTITY_PATIENCE_NS / MEMBERS_SEARCH_NS)
+constexpr uint32_t OURS = 100; /* Log ids. The store of a node is the id of its log plus its own. */
+constexpr uint32_t THEIRS = 200;
+constexpr uint32_t ROUNDS = IDENTITY_PATIENCE_NS / MEMBERS_SEARCH_NS;
 
 static struct log_identity identity;
 static struct wire_members_reply list; /* What the next node reports, apart from the log id. */

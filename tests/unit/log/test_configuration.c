@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define ADDRESSES_AT (CONFIGURATION_FIXED_BYTES + 16u)
+constexpr uint32_t ADDRESSES_AT = CONFIGURATION_FIXED_BYTES + 16u;
 
 static uint8_t bytes[CONFIGURATION_BYTES_MAX + 1];
 static struct configuration decoded;

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RING_BYTES      LOG_MEMORY_MIN
-#define DISK_RING_BYTES (8u << 20)
-#define MODEL_MAX       20000u
+constexpr uint32_t RING_BYTES = LOG_MEMORY_MIN;
+constexpr uint32_t DISK_RING_BYTES = 8u << 20;
+constexpr uint32_t MODEL_MAX = 20000;
 
 struct fixture {
     struct mem mem;

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SEGMENT 262144u
-#define RING    (32u * SEGMENT)
+constexpr uint32_t SEGMENT = 262144;
+constexpr uint32_t RING = 32u * SEGMENT;
 
 struct fixture {
     struct mem mem;

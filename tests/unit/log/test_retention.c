@@ -5,10 +5,10 @@
 #include "engine/log/log_time.h"
 #include "tests/support/cmocka.h"
 
-#define SEGMENT     (256u << 10)
-#define RING        (8u * SEGMENT)
-#define KEPT        (2u * SEGMENT)
-#define PATIENCE_NS 300u
+constexpr uint32_t SEGMENT = 256u << 10;
+constexpr uint32_t RING = 8u * SEGMENT;
+constexpr uint32_t KEPT = 2u * SEGMENT;
+constexpr uint32_t PATIENCE_NS = 300;
 
 /* What a leader knows if the smallest log is a ring of `ring_bytes` that begins at `start`. */
 static struct retention_view

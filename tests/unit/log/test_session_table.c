@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SEED  20261222u
-#define IDS   50000u
-#define STEPS 300000u
+constexpr uint32_t SEED = 20261222;
+constexpr uint32_t IDS = 50000;
+constexpr uint32_t STEPS = 300'000;
 
 static int setup(void **state)
 {

@@ -10,12 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FRESH_NS    1000000000ull
-#define NOW_NS      (50 * FRESH_NS)
-#define ROOM        1600u
-#define ECHO_BYTES  98u /* The size of a packet that `ping` sends. */
-#define RANDOM_RUNS 200000u
-#define SEED        1u
+constexpr uint64_t FRESH_NS = 1'000'000'000;
+constexpr uint64_t NOW_NS = 50 * FRESH_NS;
+constexpr uint32_t ROOM = 1600;
+constexpr uint32_t ECHO_BYTES = 98; /* The size of a packet that `ping` sends. */
+constexpr uint32_t RANDOM_RUNS = 200'000;
+constexpr uint32_t SEED = 1;
 
 static const struct nic_address self_address = {.ip = IP_V4(0x0a000001), .port = 7001};
 static const struct nic_address peer_address = {.ip = IP_V4(0x0a000002), .port = 7002};

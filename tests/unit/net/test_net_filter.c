@@ -13,11 +13,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define SEED        1u
-#define RANDOM_RUNS 100000u
-#define ROOM        256u
-#define BYTES_MIN   96u
-#define OPTMEM_MAX  20480u /* In the kernel of Debian 12. */
+constexpr uint32_t SEED = 1;
+constexpr uint32_t RANDOM_RUNS = 100'000;
+constexpr uint32_t ROOM = 256;
+constexpr uint32_t BYTES_MIN = 96;
+constexpr uint32_t OPTMEM_MAX = 20480; /* In the kernel of Debian 12. */
 
 static const struct nic_address self_address = {.ip = IP_V4(0x0a000001), .port = 7001};
 static const struct nic_address peer_address = {.ip = IP_V4(0x0a000002), .port = 7002};

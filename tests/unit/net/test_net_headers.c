@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PAYLOAD_BYTES 100u
-#define PACKET_BYTES  (HEADERS_BYTES + PAYLOAD_BYTES)
+constexpr uint32_t PAYLOAD_BYTES = 100;
+constexpr uint32_t PACKET_BYTES = HEADERS_BYTES + PAYLOAD_BYTES;
 
 static const struct nic_address sender_address = {.ip = IP_V4(0x0a000001), .port = 7001};
 static const struct nic_address receiver_address = {.ip = IP_V4(0x0a000002), .port = 7002};

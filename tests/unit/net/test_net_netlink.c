@@ -8,8 +8,8 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
-#define RX_QUEUES 4u
-#define TX_QUEUES 2u
+constexpr uint32_t RX_QUEUES = 4;
+constexpr uint32_t TX_QUEUES = 2;
 
 /* A reply about a veth interface. */
 struct reply {

@@ -3,7 +3,7 @@
 #include "engine/node/cpu_budget.h"
 #include "tests/support/cmocka.h"
 
-#define START_NS 1000000000000ull
+constexpr uint64_t START_NS = 1'000'000'000'000;
 
 static struct cpu_budget budget;
 

@@ -2,9 +2,9 @@
 #include "engine/node/cpu_sharing.h"
 #include "tests/support/cmocka.h"
 
-#define START_NS  1000000000000ull
-#define PERIOD_NS 100000000ull /* The period in which a host limits CPU time. */
-#define MINUTE_NS 60000000000ull
+constexpr uint64_t START_NS = 1'000'000'000'000;
+constexpr uint64_t PERIOD_NS = 100'000'000; /* The period in which a host limits CPU time. */
+constexpr uint64_t MINUTE_NS = 60'000'000'000;
 
 static struct cpu_sharing sharing;
 

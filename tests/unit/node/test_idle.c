@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define START_NS 1000000000000ull /* Any time will do. */
+constexpr uint64_t START_NS = 1'000'000'000'000; /* Any time will do. */
 
 static void spin_mode_never_yields_or_sleeps(void **state)
 {
@@ -106,7 +106,7 @@ static void auto_yields_after_client_work_and_blocks_later(void **state)
 
 /* ---- Where CPU time is scarce. ---- */
 
-#define LATE_NS (IDLE_LATE_NS + 1)
+constexpr uint32_t LATE_NS = IDLE_LATE_NS + 1;
 
 /* A loop in mode `auto` that waits for a reply. It ignores any quota of this machine. */
 static void begin_waiting(struct idle *idle)
@@ -415,7 +415,7 @@ static void a_clock_that_runs_backwards_fails_an_assertion(void **state)
 
 /* ---- On a CPU of its own. ---- */
 
-#define STEPS_PER_CHECK 10u
+constexpr uint32_t STEPS_PER_CHECK = 10;
 
 static bool has_rival;
 
@@ -489,9 +489,9 @@ static void auto_spends_no_quota_on_spinning_without_clients(void **state)
 
 /* ---- Where polling is wasted. ---- */
 
-#define SMALL_MACHINE 4u
-#define LARGE_MACHINE 5u
-#define QUICK_NS      200000u /* A commit of a writer that has one record at a time. */
+constexpr uint32_t SMALL_MACHINE = 4;
+constexpr uint32_t LARGE_MACHINE = 5;
+constexpr uint32_t QUICK_NS = 200'000; /* A commit of a writer that has one record at a time. */
 
 /* A node whose devices all have descriptors. */
 static void begin_node(struct idle *idle, uint32_t cpu_count, bool exclusive_core)

@@ -4,9 +4,9 @@
 
 #include <string.h>
 
-#define MEMBERS    0xeu
-#define NODE_3     0x8u
-#define OVERDUE_NS 1000u
+constexpr uint32_t MEMBERS = 0xe;
+constexpr uint32_t NODE_3 = 0x8;
+constexpr uint32_t OVERDUE_NS = 1000;
 
 static struct leader_report report;
 static char text[1024];

@@ -10,10 +10,10 @@
 #include <fcntl.h>
 #include <time.h>
 
-#define GREETING    77u
-#define MEMBER_IPV4 (INADDR_LOOPBACK + 1)
-#define PATIENCE_MS 60000
-#define CROWD       (3 * LISTENER_CONNECTIONS_MAX)
+constexpr uint32_t GREETING = 77;
+constexpr uint32_t MEMBER_IPV4 = INADDR_LOOPBACK + 1;
+constexpr int PATIENCE_MS = 60000;
+constexpr uint32_t CROWD = 3 * LISTENER_CONNECTIONS_MAX;
 
 static struct lifeline_listener listener;
 static struct lifeline_connector follower;

@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PAUSE_NS 200000000ull
+constexpr uint64_t PAUSE_NS = 200'000'000;
 
 /* A task that counts its calls. The loop's thread writes; the test reads only while the set does
  * not run, or after the thread has ended. */

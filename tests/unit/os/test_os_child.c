@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PATIENCE_NS (60 * NS_PER_SEC)
-#define NOBODY      65534
+constexpr uint64_t PATIENCE_NS = 60 * NS_PER_SEC;
+constexpr int NOBODY = 65534;
 
 static struct child child;
 static struct fault fault;

@@ -11,11 +11,11 @@
 #include "engine/raft/raft.h"
 #include "tests/support/cmocka.h"
 
-#define ELECTION_MIN_NS 100u
-#define ELECTION_MAX_NS 200u
-#define HEARTBEAT_NS    10u
-#define SELF            1u
-#define EFFECTS_MAX     256u
+constexpr uint32_t ELECTION_MIN_NS = 100;
+constexpr uint32_t ELECTION_MAX_NS = 200;
+constexpr uint32_t HEARTBEAT_NS = 10;
+constexpr uint32_t SELF = 1;
+constexpr uint32_t EFFECTS_MAX = 256;
 
 struct core {
     struct raft *raft;

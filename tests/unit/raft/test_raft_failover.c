@@ -2,8 +2,8 @@
  */
 #include "tests/unit/raft/core_fixture.h"
 
-#define LEADER   5u
-#define STALL_NS UINT64_C(5000)
+constexpr uint32_t LEADER = 5;
+constexpr uint64_t STALL_NS = UINT64_C(5000);
 #define AWAITED_NS                                                                                 \
     (UINT64_C(3) * HEARTBEAT_NS) /* A voter waits so long for a repeat (rule B14).                 \
                                   */

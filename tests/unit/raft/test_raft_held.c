@@ -1,7 +1,7 @@
 /* test_raft_held.c: when an entry counts as held by every voter (rule F4). */
 #include "tests/unit/raft/core_fixture.h"
 
-#define COMMITTED 4u /* After core_lead_and_commit(). */
+constexpr uint32_t COMMITTED = 4; /* After core_lead_and_commit(). */
 
 /* The node has the whole log in memory, and entry 3 on disk. */
 static void report_held(uint8_t node)

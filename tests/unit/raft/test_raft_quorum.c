@@ -5,8 +5,8 @@
 
 #include <stdio.h>
 
-#define SEED  20240611u
-#define TRIES 20000u
+constexpr uint32_t SEED = 20240611;
+constexpr uint32_t TRIES = 20000;
 
 static raft_set first_nodes(uint32_t count)
 {

@@ -17,13 +17,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FAULT_STEPS        4000u
-#define RECOVERY_STEPS_MAX 6000u
-#define SEEDS              2000u
-#define PROPOSALS_MAX      300u
-#define RECOVERY_ENTRIES   5u
-#define CHANGES_MAX        40u
-#define READS_MAX          16u
+constexpr uint32_t FAULT_STEPS = 4000;
+constexpr uint32_t RECOVERY_STEPS_MAX = 6000;
+constexpr uint32_t SEEDS = 2000;
+constexpr uint32_t PROPOSALS_MAX = 300;
+constexpr uint32_t RECOVERY_ENTRIES = 5;
+constexpr uint32_t CHANGES_MAX = 40;
+constexpr uint32_t READS_MAX = 16;
 
 static uint64_t first_seed = 1;
 static uint64_t seed_count = SEEDS;

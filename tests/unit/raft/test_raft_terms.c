@@ -5,10 +5,10 @@
 
 #include <stdio.h>
 
-#define SEED       4711u
-#define ROUNDS     60u
-#define OPERATIONS 2000u
-#define INDEX_MAX  200000u
+constexpr uint32_t SEED = 4711;
+constexpr uint32_t ROUNDS = 60;
+constexpr uint32_t OPERATIONS = 2000;
+constexpr uint32_t INDEX_MAX = 200'000;
 
 /* The term of every entry; 0 below the floor. */
 static uint64_t naive[INDEX_MAX + 1];

@@ -12,13 +12,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RECORDS       40u
-#define SMALL_RECORDS 8u
-#define FIRST_SMALL   2u /* The entry with the first small record. */
-#define FIRST_LARGE   12u
-#define LARGE_PAGES   13u
-#define LARGE_RECORDS 70u /* Too many to keep all in memory. */
-#define LARGE_BYTES   50000u
+constexpr uint32_t RECORDS = 40;
+constexpr uint32_t SMALL_RECORDS = 8;
+constexpr uint32_t FIRST_SMALL = 2; /* The entry with the first small record. */
+constexpr uint32_t FIRST_LARGE = 12;
+constexpr uint32_t LARGE_PAGES = 13;
+constexpr uint32_t LARGE_RECORDS = 70; /* Too many to keep all in memory. */
+constexpr uint32_t LARGE_BYTES = 50000;
 
 /* ---- Damaged ranges ---- */
 

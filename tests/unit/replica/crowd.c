@@ -11,11 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CLUSTER      0x7401eu
-#define STEP_NS      10000u
-#define WAIT_STEP_NS 1000000u
-#define STEPS_MAX    100000u
-#define DATE_NS      INT64_C(1800000000000000000)
+constexpr uint32_t CLUSTER = 0x7401e;
+constexpr uint32_t STEP_NS = 10000;
+constexpr uint32_t WAIT_STEP_NS = 1'000'000;
+constexpr uint32_t STEPS_MAX = 100'000;
+constexpr int64_t DATE_NS = INT64_C(1800000000000000000);
 
 static struct nic *client_port(struct crowd *crowd)
 {

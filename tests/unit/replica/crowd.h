@@ -8,8 +8,8 @@
 #include "engine/replica/replica.h"
 #include "tests/support/loop_nic.h"
 
-#define CROWD_NODES_MAX   3u
-#define CROWD_CLIENTS_MAX (SESSIONS_MAX + SESSIONS_UNNAMED_MAX + 1024u)
+constexpr uint32_t CROWD_NODES_MAX = 3;
+constexpr uint32_t CROWD_CLIENTS_MAX = SESSIONS_MAX + SESSIONS_UNNAMED_MAX + 1024u;
 
 struct crowd_config {
     uint32_t node_count;

@@ -18,12 +18,12 @@
 #include <string.h>
 #include <time.h>
 
-#define LISTED         3u /* Iterations of each phase. */
-#define ITERATIONS_MAX (1u << 20)
-#define CLIENTS        (SESSIONS_MAX + SESSIONS_UNNAMED_MAX)
-#define TRAP_FLAG      0x100ull
-#define BURST          16u
-#define DISK_BYTES     (192u << 20)
+constexpr uint32_t LISTED = 3; /* Iterations of each phase. */
+constexpr uint32_t ITERATIONS_MAX = 1u << 20;
+constexpr uint32_t CLIENTS = SESSIONS_MAX + SESSIONS_UNNAMED_MAX;
+constexpr uint64_t TRAP_FLAG = 0x100;
+constexpr uint32_t BURST = 16;
+constexpr uint32_t DISK_BYTES = 192u << 20;
 
 enum phase {
     SETUP,

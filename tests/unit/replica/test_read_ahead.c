@@ -7,10 +7,10 @@
 
 #include <string.h>
 
-#define CHUNK  ((uint64_t)READ_CHUNK_BYTES)
-#define FAR    (UINT64_C(1) << 40)
-#define NARROW 125u /* MB/s */
-#define WIDE   1000u
+constexpr uint64_t CHUNK = (uint64_t)READ_CHUNK_BYTES;
+constexpr uint64_t FAR = UINT64_C(1) << 40;
+constexpr uint32_t NARROW = 125; /* MB/s */
+constexpr uint32_t WIDE = 1000;
 
 struct consumer {
     struct span_request request;

@@ -6,12 +6,12 @@
 
 #include <string.h>
 
-#define STEP_NS (WORLD_MS / 10)
-#define STEPS   10000u /* A leader compares the addresses several times in these. */
+constexpr uint32_t STEP_NS = WORLD_MS / 10;
+constexpr uint32_t STEPS = 10000; /* A leader compares the addresses several times in these. */
 
-#define LEADER 1 /* The node that leads after the restart. */
-#define NAMED  2 /* Another member with a host name. */
-#define MOVING 3
+constexpr int LEADER = 1; /* The node that leads after the restart. */
+constexpr int NAMED = 2;  /* Another member with a host name. */
+constexpr int MOVING = 3;
 
 #define LEADER_NAME    "db1.test:7000"
 #define NAMED_NAME     "db2.test:7000"

@@ -6,10 +6,10 @@
 
 #include <string.h>
 
-#define STEP_NS      (WORLD_MS / 10)
-#define PATIENCE     20000u /* Steps that take several elections. */
-#define ALL          (1u << 1 | 1u << 2 | 1u << 3)
-#define RECORD_BYTES 100u
+constexpr uint32_t STEP_NS = WORLD_MS / 10;
+constexpr uint32_t PATIENCE = 20000; /* Steps that take several elections. */
+constexpr uint32_t ALL = 1u << 1 | 1u << 2 | 1u << 3;
+constexpr uint32_t RECORD_BYTES = 100;
 
 static struct replica_status status_of(const struct world *w, uint32_t node)
 {

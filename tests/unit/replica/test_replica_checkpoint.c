@@ -5,14 +5,14 @@
 #include "tests/support/cmocka.h"
 #include "tests/unit/replica/crowd.h"
 
-#define SEED        20261228u
-#define CLIENTS     1500u
-#define EVERY_BYTES (2u << 20)
-#define FILL_BYTES  60000u
+constexpr uint32_t SEED = 20261228;
+constexpr uint32_t CLIENTS = 1500;
+constexpr uint32_t EVERY_BYTES = 2u << 20;
+constexpr uint32_t FILL_BYTES = 60000;
 /* Of one iteration: a slice, and the sessions that a commit changes. */
-#define PUT_BYTES_MAX  (20u * 1024u)
-#define SUM_PAGES_MAX  17u
-#define ITERATIONS_MAX 1000u
+constexpr uint32_t PUT_BYTES_MAX = 20u * 1024u;
+constexpr uint32_t SUM_PAGES_MAX = 17;
+constexpr uint32_t ITERATIONS_MAX = 1000;
 
 struct work {
     uint32_t put_bytes;

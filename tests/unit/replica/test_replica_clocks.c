@@ -5,9 +5,9 @@
 
 #include <string.h>
 
-#define SECOND INT64_C(1000000000)
-#define YEAR   (SECOND * 86400 * 365)
-#define AGE_S  8u
+constexpr int64_t SECOND = INT64_C(1000000000);
+constexpr int64_t YEAR = SECOND * 86400 * 365;
+constexpr uint32_t AGE_S = 8;
 
 static void note_time(void *time_ns, uint8_t node, const uint8_t *entry)
 {

@@ -4,8 +4,8 @@
 #include "tests/support/replica_world.h"
 #include "tests/unit/replica/crowd.h"
 
-#define ELECTION_MAX_NS UINT64_C(300000000) /* Of crowd.c. */
-#define FAILOVERS       20u
+constexpr uint64_t ELECTION_MAX_NS = UINT64_C(300000000); /* Of crowd.c. */
+constexpr uint32_t FAILOVERS = 20;
 
 static void poll_replica(struct replica *replica, uint64_t now_ns)
 {

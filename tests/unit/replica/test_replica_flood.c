@@ -3,8 +3,8 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
-#define QUEUE_FRAMES 256u
-#define STEP_NS      200000u
+constexpr uint32_t QUEUE_FRAMES = 256;
+constexpr uint32_t STEP_NS = 200'000;
 
 static uint32_t flooded;
 

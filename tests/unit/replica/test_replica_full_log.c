@@ -7,7 +7,7 @@
 static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
                                                   SMALL_DISK_BYTES};
 
-#define BUSY_READER 0u /* It stores its position as often as the log allows. */
+constexpr uint32_t BUSY_READER = 0; /* It stores its position as often as the log allows. */
 
 static struct world *open_with_age(uint64_t age_ns)
 {

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define THIRD 2u
+constexpr uint32_t THIRD = 2;
 
 static alignas(PAGE_BYTES) uint8_t copies[2][WORLD_DISK_BYTES];
 

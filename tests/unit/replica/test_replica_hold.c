@@ -2,8 +2,8 @@
 #include "engine/base/time/units.h"
 #include "tests/support/log_space.h"
 
-#define SHORT  (1ull << 20)
-#define AGE_NS (2 * NS_PER_SEC)
+constexpr uint64_t SHORT = 1ull << 20;
+constexpr uint64_t AGE_NS = 2 * NS_PER_SEC;
 
 static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
                                                   SMALL_DISK_BYTES};

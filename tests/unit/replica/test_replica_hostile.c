@@ -10,15 +10,15 @@
 
 #include <string.h>
 
-#define SEED           1u
-#define ROUNDS         200u /* Of each kind. */
-#define FRAME_BYTES    1472u
-#define GARBAGE        200u
-#define READ_RECORDS   40u
-#define OFFSET_CRC     16u
-#define OFFSET_GROUP   10u
-#define OFFSET_MAGIC   0u
-#define OFFSET_CLUSTER 24u
+constexpr uint32_t SEED = 1;
+constexpr uint32_t ROUNDS = 200; /* Of each kind. */
+constexpr uint32_t FRAME_BYTES = 1472;
+constexpr uint32_t GARBAGE = 200;
+constexpr uint32_t READ_RECORDS = 40;
+constexpr uint32_t OFFSET_CRC = 16;
+constexpr uint32_t OFFSET_GROUP = 10;
+constexpr uint32_t OFFSET_MAGIC = 0;
+constexpr uint32_t OFFSET_CLUSTER = 24;
 
 /* Frames that nodes have sent since the last poll(). */
 static struct {

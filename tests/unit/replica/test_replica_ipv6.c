@@ -8,8 +8,8 @@
 
 #include <errno.h>
 
-#define STEP_NS (WORLD_MS / 2)
-#define STEPS   2000u
+constexpr uint32_t STEP_NS = WORLD_MS / 2;
+constexpr uint32_t STEPS = 2000;
 
 static struct nic_address parse(const char *text)
 {

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#define PATIENCE_MS (IDENTITY_PATIENCE_NS / WORLD_MS)
+constexpr uint32_t PATIENCE_MS = IDENTITY_PATIENCE_NS / WORLD_MS;
 
 static alignas(PAGE_BYTES) uint8_t old_disk[WORLD_DISK_BYTES];
 

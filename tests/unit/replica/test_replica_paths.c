@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define TEST_MS (PATH_TRIES_MAX * PATH_TRY_NS / WORLD_MS)
+constexpr uint32_t TEST_MS = PATH_TRIES_MAX * PATH_TRY_NS / WORLD_MS;
 
 static struct world *w;
 static uint32_t tester; /* The path under test is from this node to `peer`. */

@@ -18,7 +18,7 @@ struct pauses {
 static const struct pauses kinds[] = {{20, 100, 0},  {15, 100, 0},    {5, 100, 0},
                                       {10, 250, 0},  {20, 1000, 0},   {15, 100, 33},
                                       {20, 400, 70}, {100, 1000, 300}};
-#define KIND_COUNT (sizeof kinds / sizeof kinds[0])
+constexpr uint64_t KIND_COUNT = sizeof kinds / sizeof kinds[0];
 
 /* Drop the frames to and from the isolated node. */
 static bool

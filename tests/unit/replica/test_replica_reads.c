@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#define RECORDS      80u
-#define RECORD_BYTES 50000u
-#define WINDOW       200u
+constexpr uint32_t RECORDS = 80;
+constexpr uint32_t RECORD_BYTES = 50000;
+constexpr uint32_t WINDOW = 200;
 
 /* The client of one stream. The record at offset k has the sequence number k. */
 struct stream {

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LARGE_RECORD 60000u
-#define SECTOR_BYTES 512u
+constexpr uint32_t LARGE_RECORD = 60000;
+constexpr uint32_t SECTOR_BYTES = 512;
 
 static struct replica_status status_of(struct world *w, uint32_t node)
 {

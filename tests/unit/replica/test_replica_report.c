@@ -5,7 +5,7 @@
 #include "tests/support/log_space.h"
 #include "tests/support/replica_world.h"
 
-#define ROUND_ITERATIONS 4u /* For a round of heartbeats and a reply. */
+constexpr uint32_t ROUND_ITERATIONS = 4; /* For a round of heartbeats and a reply. */
 
 static uint64_t sum_of(struct world *w, enum report_item item)
 {

@@ -5,7 +5,7 @@
 #include "engine/wire/layout.h"
 #include "tests/support/stored_log.h"
 
-#define SHORT (1ull << 20)
+constexpr uint64_t SHORT = 1ull << 20;
 
 static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
                                                   SMALL_DISK_BYTES};

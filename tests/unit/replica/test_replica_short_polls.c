@@ -4,7 +4,7 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
-#define STEP_NS 1000u /* A hundred iterations between two full ones. */
+constexpr uint32_t STEP_NS = 1000; /* A hundred iterations between two full ones. */
 
 static struct world *world_with_a_leader(uint64_t retention_bytes, uint32_t *leader)
 {

@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-#define RETENTION_BYTES (2ull << 20)
-#define SESSIONS        200u /* At feature level 1 their snapshot has 16 parts. */
+constexpr uint64_t RETENTION_BYTES = 2ull << 20;
+constexpr uint32_t SESSIONS = 200; /* At feature level 1 their snapshot has 16 parts. */
 
 static uint64_t installed(const struct world *w)
 {

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define LONGEST_SET (UINT64_MAX << (64 - NODES_MAX))
+constexpr uint64_t LONGEST_SET = UINT64_MAX << (64 - NODES_MAX);
 
 static const struct nic_address longest_address = {IP_V4(0xc0a8c8c8), 65535};
 static struct replica_host host;

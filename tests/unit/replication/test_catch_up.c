@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#define LARGE_BYTES RECORD_BYTES_MAX
-#define SLOW_RATE   CATCHUP_BYTES_PER_S_MIN
+constexpr uint32_t LARGE_BYTES = RECORD_BYTES_MAX;
+constexpr uint64_t SLOW_RATE = CATCHUP_BYTES_PER_S_MIN;
 
 static struct pair pair;
 

@@ -8,8 +8,8 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/stream_pair.h"
 
-#define FRAME_BYTES 1472u
-#define LARGE_BYTES RECORD_BYTES_MAX
+constexpr uint32_t FRAME_BYTES = 1472;
+constexpr uint32_t LARGE_BYTES = RECORD_BYTES_MAX;
 
 static struct pair pair;
 

@@ -6,8 +6,8 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/stream_pair.h"
 
-#define OWN_BYTES   3372u /* Of an MTU of 3400. */
-#define LARGE_BYTES RECORD_BYTES_MAX
+constexpr uint32_t OWN_BYTES = 3372; /* Of an MTU of 3400. */
+constexpr uint32_t LARGE_BYTES = RECORD_BYTES_MAX;
 
 static struct pair pair;
 

@@ -3,7 +3,7 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/stream_pair.h"
 
-#define SMALL_BYTES 100u
+constexpr uint32_t SMALL_BYTES = 100;
 
 static struct pair pair;
 
@@ -71,7 +71,7 @@ static void heavy_loss_halves_the_window_once_and_paces_the_repairs(void **state
     assert_int_equal(pair.leader.counters.fragments_repaired, lost);
 }
 
-#define HELD_FRAMES 20u
+constexpr uint32_t HELD_FRAMES = 20;
 
 static struct loop_frame held[HELD_FRAMES];
 

@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-#define CLIENTS        (UPLOADS_MAX + 3u)
-#define FRAGMENT_BYTES 8000u
-#define FRAGMENTS      25u
-#define PORTIONS       4u
+constexpr uint32_t CLIENTS = UPLOADS_MAX + 3u;
+constexpr uint32_t FRAGMENT_BYTES = 8000;
+constexpr uint32_t FRAGMENTS = 25;
+constexpr uint32_t PORTIONS = 4;
 
 static struct wire_frame requests[CLIENTS];
 

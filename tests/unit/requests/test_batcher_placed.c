@@ -4,9 +4,10 @@
 
 #include <string.h>
 
-#define RECORD_COUNT   40u
-#define PAYLOAD_BYTES  997u /* With three bytes of padding, each record is one fragment. */
-#define FRAGMENT_BYTES 1024u
+constexpr uint32_t RECORD_COUNT = 40;
+/* With three bytes of padding, each record is one fragment. */
+constexpr uint32_t PAYLOAD_BYTES = 997;
+constexpr uint32_t FRAGMENT_BYTES = 1024;
 
 static uint8_t records[RECORD_COUNT * FRAGMENT_BYTES];
 static struct wire_frame request;

@@ -81,7 +81,7 @@ static void name_beyond_the_limit_is_refused_and_known_names_are_not(void **stat
     (void)open_session(f, "one more", 50);
 }
 
-#define FIRST_OWNER 100u
+constexpr uint32_t FIRST_OWNER = 100;
 
 /* Open unnamed sessions, in few entries. Their owners count from FIRST_OWNER. */
 static void open_unnamed(struct batcher_fixture *f, uint32_t count)

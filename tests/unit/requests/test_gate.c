@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#define MIB (1ull << 20)
+constexpr uint64_t MIB = 1ull << 20;
 
 struct model {
     uint64_t memory_bytes;

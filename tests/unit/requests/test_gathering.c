@@ -6,10 +6,10 @@
 #include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
-#define TURN_NS   (1600 * NS_PER_US)
-#define RETURN_NS (10 * NS_PER_US)
-#define CLIENTS   16u
-#define ROUNDS    40u
+constexpr uint64_t TURN_NS = 1600 * NS_PER_US;
+constexpr uint64_t RETURN_NS = 10 * NS_PER_US;
+constexpr uint32_t CLIENTS = 16;
+constexpr uint32_t ROUNDS = 40;
 
 static struct gate gate;
 static struct gate_request entry; /* The open one. */

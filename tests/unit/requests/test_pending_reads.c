@@ -9,9 +9,9 @@
 #include "tests/support/cmocka.h"
 #include "tests/unit/raft/core_fixture.h"
 
-#define CLUSTER     77u
-#define FRAME       1472u
-#define INCARNATION 3u
+constexpr uint32_t CLUSTER = 77;
+constexpr uint32_t FRAME = 1472;
+constexpr uint32_t INCARNATION = 3;
 
 struct fixture {
     struct mem mem;

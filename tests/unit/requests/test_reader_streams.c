@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NO_END CLIENT_OFFSET_MAX
+constexpr uint64_t NO_END = CLIENT_OFFSET_MAX;
 
 /* A client. It checks every byte that it receives. */
 struct stream {

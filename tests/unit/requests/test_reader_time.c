@@ -2,9 +2,9 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/requests/reader_fixture.h"
 
-#define ENTRIES 6000u /* Of one page and two records each. */
-#define UNTIMED 500u
-#define FIRST   100u /* The fixture's first offset. */
+constexpr uint32_t ENTRIES = 6000; /* Of one page and two records each. */
+constexpr uint32_t UNTIMED = 500;
+constexpr uint32_t FIRST = 100; /* The fixture's first offset. */
 
 static uint64_t times_ns[ENTRIES];
 

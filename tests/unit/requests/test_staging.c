@@ -3,7 +3,7 @@
 
 #include "tests/support/cmocka.h"
 
-#define SMALL_BYTES 1000u
+constexpr uint32_t SMALL_BYTES = 1000;
 
 static struct mem mem;
 static struct staging staging;

@@ -18,7 +18,7 @@ static void give_key(struct seal_host *host, enum nic_role role)
 }
 
 /* Bit 0 chooses encryption, and bit 1 a node without AES instructions. */
-#define VARIANTS 4u
+constexpr uint32_t VARIANTS = 4;
 static void choose_variant(uint32_t variant)
 {
     seal_world_close(&world);

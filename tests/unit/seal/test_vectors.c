@@ -9,9 +9,9 @@
 
 #include <cpuid.h>
 
-#define XSAVE_LEAF   0xdu
-#define HAS_XGETBV_1 0x4u
-#define UPPER_HALVES 0x44u /* Of ymm0 to ymm15, and of zmm0 to zmm15. */
+constexpr uint32_t XSAVE_LEAF = 0xd;
+constexpr uint32_t HAS_XGETBV_1 = 0x4;
+constexpr uint32_t UPPER_HALVES = 0x44; /* Of ymm0 to ymm15, and of zmm0 to zmm15. */
 
 static uint8_t bytes[1000];
 

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DISK_BYTES (2u * DISK_QUEUE_MAX * PAGE_BYTES)
+constexpr uint32_t DISK_BYTES = 2u * DISK_QUEUE_MAX * PAGE_BYTES;
 
 static uint64_t fake_ns; /* The clock of the disk. */
 

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PATH_BYTES 256u
-#define DISK       "/sys/devices/pci/block/"
+constexpr uint32_t PATH_BYTES = 256;
+#define DISK "/sys/devices/pci/block/"
 
 static struct durability found;
 

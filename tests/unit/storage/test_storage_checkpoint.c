@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-#define ENTRY_PAGES 2u
-#define SLOTS       (LOG_SEGMENTS + LAYOUT_SNAPSHOTS_EXTRA)
-#define SMALL_BYTES (3u * PAGE_BYTES + 100u)
-#define STATE_BYTES (1u << 20) /* More than this log has room for. */
+constexpr uint32_t ENTRY_PAGES = 2;
+constexpr uint32_t SLOTS = LOG_SEGMENTS + LAYOUT_SNAPSHOTS_EXTRA;
+constexpr uint32_t SMALL_BYTES = 3u * PAGE_BYTES + 100u;
+constexpr uint32_t STATE_BYTES = 1u << 20; /* More than this log has room for. */
 
 static struct log_fixture fixture;
 static struct recovery found;

@@ -37,10 +37,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define RESTARTS_MAX 40u
-#define CRASHES      4u
+constexpr uint32_t RESTARTS_MAX = 40;
+constexpr uint32_t CRASHES = 4;
 /* This many histories must show what a mix is for. */
-#define PROOF_HISTORIES 1000u
+constexpr uint32_t PROOF_HISTORIES = 1000;
 
 static const struct mix mixes[] = {
     {.name = "power"},
@@ -59,7 +59,7 @@ static const struct mix mixes[] = {
      .several_faults = true,
      .forge = true},
 };
-#define MIX_COUNT (sizeof mixes / sizeof mixes[0])
+constexpr uint64_t MIX_COUNT = sizeof mixes / sizeof mixes[0];
 
 /* The flags that repeat the current history, prepared for the signal handler. */
 static char running[128];

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SNAPSHOT_PAGES 3u /* Of the snapshot. */
-#define CORRUPTIONS    5u
+constexpr uint32_t SNAPSHOT_PAGES = 3; /* Of the snapshot. */
+constexpr uint32_t CORRUPTIONS = 5;
 
 static struct log_fixture fixture;
 static struct recovery found;

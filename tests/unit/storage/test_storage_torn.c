@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-#define DISK_BYTES  (40u << 20)
-#define ENTRY_PAGES 2u
+constexpr uint32_t DISK_BYTES = 40u << 20;
+constexpr uint32_t ENTRY_PAGES = 2;
 /* Above the end, by every recovery. */
-#define EXAMINED_PAGES (LOG_WINDOW_PAGES + ENTRY_PAGES_MAX)
+constexpr uint32_t EXAMINED_PAGES = LOG_WINDOW_PAGES + ENTRY_PAGES_MAX;
 
 static struct log_fixture fixture;
 static struct recovery found;

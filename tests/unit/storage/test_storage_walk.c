@@ -7,14 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ENTRIES       6u
-#define ENTRY_PAGES   2u
-#define ITEMS_MAX     64u
-#define BODY_STRIDE   7u /* One body byte in this many is flipped. */
-#define RANDOM_RUNS   400u
-#define RANDOM_PAGES  6u
-#define RANDOM_SEED   7u
-#define FIXTURE_PAGES (ENTRIES * ENTRY_PAGES)
+constexpr uint32_t ENTRIES = 6;
+constexpr uint32_t ENTRY_PAGES = 2;
+constexpr uint32_t ITEMS_MAX = 64;
+constexpr uint32_t BODY_STRIDE = 7; /* One body byte in this many is flipped. */
+constexpr uint32_t RANDOM_RUNS = 400;
+constexpr uint32_t RANDOM_PAGES = 6;
+constexpr uint32_t RANDOM_SEED = 7;
+constexpr uint32_t FIXTURE_PAGES = ENTRIES * ENTRY_PAGES;
 
 static struct log_fixture fixture;
 static struct recovery found;

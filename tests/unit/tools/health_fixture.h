@@ -4,8 +4,8 @@
 
 #include "engine/tools/health/health.h"
 
-#define NODES  3u
-#define VOTERS (1u << 1 | 1u << 2 | 1u << 3)
+constexpr uint32_t NODES = 3;
+constexpr uint32_t VOTERS = 1u << 1 | 1u << 2 | 1u << 3;
 
 struct world {
     struct config config;

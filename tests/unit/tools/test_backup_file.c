@@ -14,12 +14,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FIRST_OFFSET 7u
-#define CLUSTER      0x9f3c0a4e5b6d7788u
-#define FILE_BYTES   4096u
+constexpr uint32_t FIRST_OFFSET = 7;
+constexpr uint64_t CLUSTER = 0x9f3c0a4e5b6d7788;
+constexpr uint32_t FILE_BYTES = 4096;
 
 static const char *const payloads[] = {"one", "", "three, which is longer", "4"};
-#define PAYLOADS (sizeof payloads / sizeof payloads[0])
+constexpr uint64_t PAYLOADS = sizeof payloads / sizeof payloads[0];
 
 static const struct backup_header source = {.version = BACKUP_VERSION_LARGE,
                                             .level = LEVEL_SERVED,

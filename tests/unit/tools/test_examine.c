@@ -8,9 +8,9 @@
 
 #include <string.h>
 
-#define LEADER_SLOT 1u
-#define POLL_NS     1000000u
-#define COMMIT_NS   300000000u
+constexpr uint32_t LEADER_SLOT = 1;
+constexpr uint32_t POLL_NS = 1'000'000;
+constexpr uint32_t COMMIT_NS = 300'000'000;
 
 static struct cluster_view view;
 static uint64_t first_commit_ns;

@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#define FAST_NS 1000000u
-#define SLOW_NS 200000000u
+constexpr uint32_t FAST_NS = 1'000'000;
+constexpr uint32_t SLOW_NS = 200'000'000;
 
 /* All nodes are candidates, and node 3 took `write_ns` to save its latest vote. */
 static struct world electing(uint64_t write_ns)

@@ -8,8 +8,8 @@
 
 #include <string.h>
 
-#define MIB    (1ull << 20)
-#define VOTERS 0x0eu /* Nodes 1 to 3. Node 1 leads, and node 4 is a learner. */
+constexpr uint64_t MIB = 1ull << 20;
+constexpr uint32_t VOTERS = 0x0e; /* Nodes 1 to 3. Node 1 leads, and node 4 is a learner. */
 
 static struct node_answer answers[5];
 static char text[HEALTH_NOTE_BYTES];

@@ -4,9 +4,9 @@
 #include "engine/base/time/units.h"
 #include "tests/support/cmocka.h"
 
-#define SAMPLE_MS  10u
-#define FIRST      1000000000u /* The leader's index and offset at the first sample. */
-#define VERDICT_MS (LAG_PERIODS * (LAG_PERIOD_NS / NS_PER_MS + SAMPLE_MS))
+constexpr uint32_t SAMPLE_MS = 10;
+constexpr uint32_t FIRST = 1'000'000'000; /* The leader's index and offset at the first sample. */
+constexpr uint64_t VERDICT_MS = LAG_PERIODS * (LAG_PERIOD_NS / NS_PER_MS + SAMPLE_MS);
 
 /* Rates are in entries a millisecond. */
 struct course {

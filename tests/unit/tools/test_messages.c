@@ -13,8 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PIPE_BYTES 4096
-#define LINES      20000u /* More than the pipe and the queue hold. */
+constexpr int PIPE_BYTES = 4096;
+constexpr uint32_t LINES = 20000; /* More than the pipe and the queue hold. */
 
 static char text[1u << 20];
 

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#define CLUSTER 77u
+constexpr uint32_t CLUSTER = 77;
 
 struct counting_nic {
     struct nic nic; /* First, so that the pointers are equal. */

@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-#define CLUSTER 77u
-#define COUNT   40u /* Full fragments, which need more than one burst. */
-#define BYTES   FRAGMENT_BYTES_MIN
-#define CRC_AT  16u
+constexpr uint32_t CLUSTER = 77;
+constexpr uint32_t COUNT = 40; /* Full fragments, which need more than one burst. */
+constexpr uint32_t BYTES = FRAGMENT_BYTES_MIN;
+constexpr uint32_t CRC_AT = 16;
 
 static const struct wire_self self = {.cluster = CLUSTER, .node = 2, .peers = 1u << 1};
 static const enum wire_kind kinds[] = {WIRE_ENTRY, WIRE_REQUEST};

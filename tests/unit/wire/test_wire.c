@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ROUNDS 2000u
+constexpr uint32_t ROUNDS = 2000;
 
 static void repair_frame_with_a_bad_field_is_dropped(void **state)
 {

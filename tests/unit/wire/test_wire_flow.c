@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#define LIMIT (1ull << 63) /* All numbers are below this. */
-#define OK    WIRE_DROP_ok
-#define BAD   WIRE_DROP_bad_field
+constexpr uint64_t LIMIT = 1ull << 63; /* All numbers are below this. */
+constexpr int OK = WIRE_DROP_ok;
+constexpr int BAD = WIRE_DROP_bad_field;
 
 /* Valid frames. Zeros are records without a payload, each of RECORD_HEADER_BYTES. */
 static const uint8_t zeros[FRAME_BYTES_MAX];

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define TOO_LARGE (1ull << 63)
+constexpr uint64_t TOO_LARGE = 1ull << 63;
 
 /* `count` bytes, from byte `at` behind the header on. */
 struct field {

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define LIMIT (1ull << 63) /* All numbers are below this. */
+constexpr uint64_t LIMIT = 1ull << 63; /* All numbers are below this. */
 
 static struct wire_session make_session(uint64_t id)
 {

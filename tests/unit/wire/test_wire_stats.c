@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define LIMIT (1ull << 63)
+constexpr uint64_t LIMIT = 1ull << 63;
 
 static struct wire_item make_item(const char *name, const char *text, uint64_t value)
 {
