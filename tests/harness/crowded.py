@@ -1,7 +1,6 @@
 """A cluster whose facts do not fit one STATS_REPLY: seven nodes with long addresses, keys, two
 groups and a retention by age."""
 import pathlib
-from typing import Optional
 
 import harness
 from harness import changing, thole
@@ -10,7 +9,7 @@ HOST = "127.168.100.111"
 
 
 class Case(changing.Light):
-    def check_and_replace(self, nodes: Optional[str] = None, command: Optional[str] = None) -> None:
+    def check_and_replace(self, nodes: str | None = None, command: str | None = None) -> None:
         """The commands know the groups and the age. The arguments are programs; None: today's."""
         made = self.cluster(0, storage={"retention_age": "7d"}, groups=2)
         *made.nodes, successor = [made.create(number, f"{HOST}:{port}")

@@ -6,14 +6,15 @@ import math
 import operator
 import os
 import time
-from typing import Any, Iterable, List, Optional, SupportsBytes, Union
+from collections.abc import Iterable
+from typing import Any, SupportsBytes
 
 from ._values import InvalidType, InvalidValue
 
 OFFSET_MAX = 2**63 - 1
 UINT64_MAX = 2**64 - 1
 
-Data = Union[bytes, bytearray, memoryview, SupportsBytes]
+Data = bytes | bytearray | memoryview | SupportsBytes
 
 
 def bytes_of(data: Data) -> bytes:
@@ -30,12 +31,12 @@ def bytes_of(data: Data) -> bytes:
         raise InvalidValue(errno.EINVAL, f"the record cannot be read: {error}") from error
 
 
-def batch_of(records: Iterable[Data]) -> List[bytes]:
+def batch_of(records: Iterable[Data]) -> list[bytes]:
     if isinstance(records, (str, bytes, bytearray, memoryview)) or not (
             hasattr(records, "__iter__") or hasattr(records, "__getitem__")):
         raise InvalidType(errno.EINVAL,
                           f"a batch is a list of records, not {type(records).__name__}")
-    batch: List[Any] = list(records)
+    batch: list[Any] = list(records)
     return batch if set(map(type, batch)) == {bytes} else [bytes_of(record) for record in batch]
 
 
@@ -99,7 +100,7 @@ def duration_ns(what: str, value: float) -> int:
     return count if count < 2**62 else UINT64_MAX
 
 
-def seconds_or_forever(what: str, value: Optional[float]) -> float:
+def seconds_or_forever(what: str, value: float | None) -> float:
     """For the timeouts where a negative one means no limit too."""
     seconds = -1 if value is None else seconds_of(what, value)
     return math.inf if seconds < 0 else seconds
@@ -108,7 +109,7 @@ def seconds_or_forever(what: str, value: Optional[float]) -> float:
 class Limit:
     """The remaining time of a timeout in seconds. None means no limit."""
 
-    def __init__(self, timeout: Optional[float]) -> None:
+    def __init__(self, timeout: float | None) -> None:
         self.seconds = math.inf if timeout is None else seconds_of("timeout", timeout)
         if self.seconds < 0:
             raise InvalidValue(errno.EINVAL, f"`timeout` is negative: {timeout}")

@@ -9,14 +9,15 @@ import asyncio
 import collections
 import functools
 import itertools
-from typing import TYPE_CHECKING, Any, Callable, Deque, Generator, Optional
+from collections.abc import Callable, Generator
+from typing import TYPE_CHECKING, Any
 
 from ._connection import Connection, Payload
 from ._outcomes import Caller, Cause, Outcome
 from ._values import Error
 
 if TYPE_CHECKING:
-    OffsetFuture = asyncio.Future[Optional[int]]
+    OffsetFuture = asyncio.Future[int | None]
 else:
     OffsetFuture = asyncio.Future
 
@@ -34,18 +35,18 @@ def calling_task() -> object:
 class Submitted(OffsetFuture):
     """The future of submit(). It notes whether the program looks at a failure."""
 
-    notice: Optional[Callable[[], None]] = None
+    notice: Callable[[], None] | None = None
 
-    def exception(self) -> Optional[BaseException]:
+    def exception(self) -> BaseException | None:
         if self.notice is not None:
             self.notice()
         return super().exception()
 
-    def result(self) -> Optional[int]:
+    def result(self) -> int | None:
         self.exception()
         return super().result()
 
-    def __await__(self) -> Generator[Any, None, Optional[int]]:
+    def __await__(self) -> Generator[Any, None, int | None]:
         if not self.done():
             yield from super().__await__()
         return self.result()
@@ -57,7 +58,7 @@ class Entry(Outcome):
 
     task: object = None  # Whose loss its failure can be.
 
-    def __init__(self, tenure: int, data: Payload, expect: Optional[int], future: OffsetFuture,
+    def __init__(self, tenure: int, data: Payload, expect: int | None, future: OffsetFuture,
                  waiter: OffsetFuture) -> None:
         self.tenure = tenure
         self.data = data
@@ -70,10 +71,10 @@ class Entry(Outcome):
 
 class AppendQueue:
     def __init__(self) -> None:
-        self.backlog: Deque[Entry] = collections.deque()
-        self.accepted: Deque[Entry] = collections.deque()
+        self.backlog: collections.deque[Entry] = collections.deque()
+        self.accepted: collections.deque[Entry] = collections.deque()
         self._task: object = None  # The last one that has appended, to spare a burst its lookups.
-        self._caller: Optional[Caller] = None
+        self._caller: Caller | None = None
 
     def has_backlog_before(self, number: int) -> bool:
         return bool(self.backlog) and self.backlog[0].number < number

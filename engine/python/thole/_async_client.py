@@ -7,7 +7,8 @@ import errno
 import os
 import sys
 from types import TracebackType
-from typing import Any, AsyncIterator, Callable, Coroutine, Iterable, List, Optional, Type
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
+from typing import Any
 
 from . import _native
 from ._arguments import (NO_LIMIT, Data, Limit, batch_of, bytes_of, duration_ns, flag_of, number_of,
@@ -25,7 +26,7 @@ from ._times import Time, nanoseconds, tail_length
 from ._values import END, Error, Health, Session, Status, WrongLoop, closed_error
 
 
-def _callers(connection: Connection, task: object) -> List[Caller]:
+def _callers(connection: Connection, task: object) -> list[Caller]:
     """A flush answers for the task that runs it, and for the one that has called it."""
     tasks = dict.fromkeys([asyncio.current_task(), task])
     return [connection.caller_of(one) for one in tasks if one is not None]
@@ -45,10 +46,10 @@ class AsyncClient:
     A cancelled call sends nothing more, except an append whose record was sent already.
     """
 
-    def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
-                 cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
+    def __init__(self, config: ConfigPath | None = None, *, addresses: str | None = None,
+                 cluster: int = 0, session: str | None = None, memory_bytes: int = 0,
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
-                 key: Optional[Key] = None, net: Optional[str] = None,
+                 key: Key | None = None, net: str | None = None,
                  group_count: int = 0, ack: str = "durable",
                  repeats: str = "check", touch_memory: bool = False) -> None:
         key = hidden(key)
@@ -57,7 +58,7 @@ class AsyncClient:
         self._settings = Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
             net, group_count, ack, repeats, touch_memory)
-        self._driver: Optional[Driver] = None
+        self._driver: Driver | None = None
         self._is_closing = False  # The last flush has begun, and would miss further records.
         self._is_locking = False  # A lock() block has begun.
         self._tenure = 1
@@ -71,12 +72,12 @@ class AsyncClient:
             raise
         return self
 
-    async def __aexit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
-                        traceback: Optional[TracebackType]) -> None:
+    async def __aexit__(self, kind: type[BaseException] | None, value: BaseException | None,
+                        traceback: TracebackType | None) -> None:
         """The end of the block is a close()."""
         await self._close(None, value, NO_LIMIT, True)
 
-    def close(self, timeout: Optional[float] = None, *,
+    def close(self, timeout: float | None = None, *,
               check: bool = True) -> Coroutine[Any, Any, int]:
         """Refuse further appends, flush, and close the client, like that of Client. Appends that
         have no outcome by then raise Unknown."""
@@ -84,7 +85,7 @@ class AsyncClient:
         return self._close(calling_task(), None if cause is self._handled else cause,
                            Limit(timeout), flag_of("check", check))
 
-    async def _close(self, task: object, cause: Optional[BaseException], limit: Limit,
+    async def _close(self, task: object, cause: BaseException | None, limit: Limit,
                      check: bool) -> int:
         self._is_closing, self._handled, driver = True, None, self._driver
         try:
@@ -104,7 +105,7 @@ class AsyncClient:
         callers = _callers(connection, task)
         return connection.report(callers, check) if cause is None else callers[0].loss_count()
 
-    def _close_now(self, task: object, cause: Optional[BaseException]) -> Optional[Connection]:
+    def _close_now(self, task: object, cause: BaseException | None) -> Connection | None:
         driver = self._driver if self._driver and self._driver.is_closed else self._get_driver()
         driver.stop()
         if driver.connection is not None:
@@ -125,13 +126,13 @@ class AsyncClient:
         return await self._get_driver().opened()
 
     @yields_on_error
-    async def _ask(self, verb: int, timeout: Optional[float], name: str = "",
+    async def _ask(self, verb: int, timeout: float | None, name: str = "",
                    value: int = 0) -> Request:
         request = Request(await self._opened(), verb, timeout, name, value)
         await self._complete(request, NO_LIMIT)
         return request
 
-    async def _complete(self, request: Request, limit: Limit) -> Optional[Error]:
+    async def _complete(self, request: Request, limit: Limit) -> Error | None:
         """Returns the error for the time limit, if that has passed."""
         driver = self._get_driver()
         try:
@@ -143,7 +144,7 @@ class AsyncClient:
 
     # ---- Appends ----
 
-    def _queue(self, tenure: int, data: Payload, expect: Optional[int],
+    def _queue(self, tenure: int, data: Payload, expect: int | None,
                submitter: object = None) -> Entry:
         driver = self._get_driver()
         if self._is_closing:
@@ -169,7 +170,7 @@ class AsyncClient:
             driver.step_soon()
 
     async def _submit(self, tenure: int, convert: Callable[[Any], Payload], data: object,
-                      expect: Optional[int], task: object) -> OffsetFuture:
+                      expect: int | None, task: object) -> OffsetFuture:
         try:  # As yields_on_error(), without a further coroutine for each record.
             entry = self._queue(tenure, convert(data), expect, task or asyncio.current_task())
             await entry.waiter
@@ -182,7 +183,7 @@ class AsyncClient:
             raise
 
     async def _append(self, tenure: int, convert: Callable[[Any], Payload], data: object,
-                      expect: Optional[int]) -> Optional[int]:
+                      expect: int | None) -> int | None:
         try:  # As @yields_on_error. In a burst each further coroutine slows the garbage collector.
             entry = self._queue(tenure, convert(data), expect)
         except Error:
@@ -194,23 +195,23 @@ class AsyncClient:
             self._withdraw(entry)
             raise
 
-    def submit(self, data: Data, expect: Optional[int] = None) -> Coroutine[Any, Any, OffsetFuture]:
+    def submit(self, data: Data, expect: int | None = None) -> Coroutine[Any, Any, OffsetFuture]:
         """Queue a record, and return the future of its offset. Waits only if too many appends have
         no outcome. Cancelling the future does not withdraw the record."""
         return self._submit(self._tenure, bytes_of, data, expect, calling_task())
 
     def append(self, data: Data,
-               expect: Optional[int] = None) -> Coroutine[Any, Any, Optional[int]]:
+               expect: int | None = None) -> Coroutine[Any, Any, int | None]:
         """Append a record and return its offset. A cancelled append may still be committed."""
         return self._append(self._tenure, bytes_of, data, expect)
 
     def submit_batch(self, records: Iterable[Data],
-                     expect: Optional[int] = None) -> Coroutine[Any, Any, OffsetFuture]:
+                     expect: int | None = None) -> Coroutine[Any, Any, OffsetFuture]:
         """Like submit(), for records that are committed together, or not at all."""
         return self._submit(self._tenure, batch_of, records, expect, calling_task())
 
     def append_batch(self, records: Iterable[Data],
-                     expect: Optional[int] = None) -> Coroutine[Any, Any, Optional[int]]:
+                     expect: int | None = None) -> Coroutine[Any, Any, int | None]:
         """Append a batch and return the offset of its first record."""
         return self._append(self._tenure, batch_of, records, expect)
 
@@ -232,7 +233,7 @@ class AsyncClient:
             raise error
         return connection
 
-    def flush(self, timeout: Optional[float] = None, *,
+    def flush(self, timeout: float | None = None, *,
               check: bool = True) -> Coroutine[Any, Any, int]:
         """Wait until every earlier append has an outcome. Returns or raises like that of Client."""
         return self._flush(calling_task(), Limit(timeout), flag_of("check", check))
@@ -245,7 +246,7 @@ class AsyncClient:
     # ---- The session ----
 
     @yields_on_error
-    async def connect(self, timeout: Optional[float] = SESSION_WAIT_S) -> Session:
+    async def connect(self, timeout: float | None = SESSION_WAIT_S) -> Session:
         """Open the session now, and return it."""
         seconds = seconds_or_forever("timeout", timeout)
         if seconds == 0:
@@ -286,16 +287,16 @@ class AsyncClient:
         if connection.uses_lock or connection.session().stopped != "none":
             connection.reopen()
 
-    async def end_session(self, name: str, timeout: Optional[float] = None) -> bool:
+    async def end_session(self, name: str, timeout: float | None = None) -> bool:
         """End a named session. Returns whether there was one."""
         return (await self._ask(_native.END_SESSION, timeout, name)).has_found
 
     # ---- Locks ----
 
     @contextlib.asynccontextmanager
-    async def lock(self, name: str, *, lease: float = 0.0, wait: Optional[float] = None,
+    async def lock(self, name: str, *, lease: float = 0.0, wait: float | None = None,
                    cancel: bool = False,
-                   timeout: Optional[float] = None) -> AsyncIterator[AsyncLock]:
+                   timeout: float | None = None) -> AsyncIterator[AsyncLock]:
         """Hold a lock during an `async with` block. The loop renews the lease. The lock belongs to
         the client, so tasks that contend need a client each. The block ends like that of Lock.
 
@@ -332,7 +333,7 @@ class AsyncClient:
 
     @yields_on_error
     async def _acquire(self, request: Request, limit: Limit) -> AsyncLock:
-        error: Optional[BaseException]
+        error: BaseException | None
         try:
             error = await self._complete(request, limit)
         except asyncio.CancelledError as cancellation:
@@ -342,7 +343,7 @@ class AsyncClient:
             raise error
         return AsyncLock(request.value)
 
-    async def _release(self, connection: Connection) -> Optional[Error]:
+    async def _release(self, connection: Connection) -> Error | None:
         if not connection.holds_lock():
             loss = connection.error(-errno.ENOLCK)
             await self._give_up_lock()
@@ -363,21 +364,21 @@ class AsyncClient:
 
     # ---- Reads and requests ----
 
-    def read(self, start: Optional[int] = None, count: int = 0, *, last: int = 0,
-             follow: bool = False, node: int = 0, since: Optional[Time] = None,
-             until: Optional[Time] = None, previous: int = 0, stale: bool = False,
-             accept_trimmed: bool = False, linearizable: Optional[bool] = None,
-             timeout: Optional[float] = None) -> AsyncRecords:
+    def read(self, start: int | None = None, count: int = 0, *, last: int = 0,
+             follow: bool = False, node: int = 0, since: Time | None = None,
+             until: Time | None = None, previous: int = 0, stale: bool = False,
+             accept_trimmed: bool = False, linearizable: bool | None = None,
+             timeout: float | None = None) -> AsyncRecords:
         """Returns an iterator of committed records for `async for`."""
         return AsyncRecords(self._get_driver, Reader(
             range_of(start, count, last, follow=follow, node=node, since=since, until=until,
                      stale=stale, accept_trimmed=accept_trimmed, linearizable=linearizable),
             previous), timeout)
 
-    def tail(self, last: Optional[int] = None, *, count: int = 0, node: int = 0,
-             since: Optional[Time] = None, until: Optional[Time] = None, stale: bool = False,
-             accept_trimmed: bool = False, linearizable: Optional[bool] = None,
-             timeout: Optional[float] = None) -> AsyncRecords:
+    def tail(self, last: int | None = None, *, count: int = 0, node: int = 0,
+             since: Time | None = None, until: Time | None = None, stale: bool = False,
+             accept_trimmed: bool = False, linearizable: bool | None = None,
+             timeout: float | None = None) -> AsyncRecords:
         """The last records, and then all new ones. `last` is 10, or unlimited with `since`. It
         counts from where the log ends at the first iteration, or at bounds() of the iterator."""
         return self.read(END, count, last=tail_length(last, since), follow=True, node=node,
@@ -394,26 +395,26 @@ class AsyncClient:
         finally:
             await read.aclose()
 
-    async def set_position(self, name: str, offset: int, timeout: Optional[float] = None) -> int:
+    async def set_position(self, name: str, offset: int, timeout: float | None = None) -> int:
         """Store in the cluster that the reader `name` needs the records from `offset` on."""
         offset = number_of("offset", offset)
         return (await self._ask(_native.SET_POSITION, timeout, name, offset)).position()
 
-    async def rewind_position(self, name: str, offset: int, timeout: Optional[float] = None) -> int:
+    async def rewind_position(self, name: str, offset: int, timeout: float | None = None) -> int:
         """Like set_position(), to set a position back."""
         offset = number_of("offset", offset)
         return (await self._ask(_native.REWIND_POSITION, timeout, name, offset)).position()
 
-    async def forget_position(self, name: str, timeout: Optional[float] = None) -> bool:
+    async def forget_position(self, name: str, timeout: float | None = None) -> bool:
         """Remove the position of the reader `name`. Returns whether there was one."""
         return (await self._ask(_native.FORGET_POSITION, timeout, name)).has_found
 
-    async def position(self, name: str, timeout: Optional[float] = None) -> Optional[int]:
+    async def position(self, name: str, timeout: float | None = None) -> int | None:
         """The stored position of the reader `name`, or None."""
         request = await self._ask(_native.GET_POSITION, timeout, name)
         return request.value if request.has_found else None
 
-    async def trim(self, before: int, timeout: Optional[float] = None, *,
+    async def trim(self, before: int, timeout: float | None = None, *,
                    force: bool = False, up_to_readers: bool = False) -> int:
         """Remove the whole segments below the offset `before`. Returns where the log begins."""
         verb = trim_verb(force, up_to_readers)
@@ -431,6 +432,6 @@ class AsyncClient:
         seconds = seconds_or_forever("timeout", timeout)
         return (await self._ask(_native.GET_STATUS, seconds)).status()
 
-    async def group_count(self, timeout: Optional[float] = None) -> int:
+    async def group_count(self, timeout: float | None = None) -> int:
         """The number of groups that the nodes run. This client has only the records of one."""
         return (await self._ask(_native.GET_GROUP_COUNT, timeout)).value

@@ -4,7 +4,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import warnings
-from typing import TYPE_CHECKING, Any, Coroutine, Iterable, NamedTuple, Optional
+from collections.abc import Coroutine, Iterable
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ._arguments import Data, batch_of, bytes_of
 from ._async_appends import OffsetFuture, calling_task
@@ -27,21 +28,21 @@ class AsyncLock(_LockFields):
     _tenure: int
     _watch: LockWatch
 
-    def submit(self, data: Data, expect: Optional[int] = None) -> Coroutine[Any, Any, OffsetFuture]:
+    def submit(self, data: Data, expect: int | None = None) -> Coroutine[Any, Any, OffsetFuture]:
         """Like AsyncClient.submit()."""
         return self._client._submit(self._tenure, bytes_of, data, expect, calling_task())
 
-    async def append(self, data: Data, expect: Optional[int] = None) -> Optional[int]:
+    async def append(self, data: Data, expect: int | None = None) -> int | None:
         """Like AsyncClient.append()."""
         return await self._client._append(self._tenure, bytes_of, data, expect)
 
     def submit_batch(self, records: Iterable[Data],
-                     expect: Optional[int] = None) -> Coroutine[Any, Any, OffsetFuture]:
+                     expect: int | None = None) -> Coroutine[Any, Any, OffsetFuture]:
         """Like AsyncClient.submit_batch()."""
         return self._client._submit(self._tenure, batch_of, records, expect, calling_task())
 
     async def append_batch(self, records: Iterable[Data],
-                           expect: Optional[int] = None) -> Optional[int]:
+                           expect: int | None = None) -> int | None:
         """Like AsyncClient.append_batch()."""
         return await self._client._append(self._tenure, batch_of, records, expect)
 
@@ -57,7 +58,7 @@ class AsyncLock(_LockFields):
 class LockWatch:
     """Cancels `holder` when the lock is lost. Without one it warns, unless a task awaits lost()."""
 
-    def __init__(self, driver: Driver, name: str, holder: Optional[asyncio.Task[Any]]) -> None:
+    def __init__(self, driver: Driver, name: str, holder: asyncio.Task[Any] | None) -> None:
         self.listener_count = 0
         self._holder = holder
         self._has_cancelled = False

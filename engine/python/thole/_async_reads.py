@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Callable, List, Optional
+from collections.abc import Callable
 
 from ._arguments import Limit
 from ._batches import Batches
@@ -17,10 +17,10 @@ class AsyncRecords:
     cancelled wait loses no record. Errors are as for the iterators of a Client."""
 
     def __init__(self, get_driver: Callable[[], Driver], reader: Reader,
-                 timeout: Optional[float]) -> None:
+                 timeout: float | None) -> None:
         self._timeout = Limit(timeout).seconds
         self._get_driver = get_driver
-        self._driver: Optional[Driver] = None
+        self._driver: Driver | None = None
         self._reader = reader
         self._batches = Batches(reader)
         self._turn = asyncio.Lock()  # Tasks may share the iterator.
@@ -86,7 +86,7 @@ class AsyncBatches:
     def __aiter__(self) -> AsyncBatches:
         return self
 
-    async def __anext__(self) -> List[Record]:
+    async def __anext__(self) -> list[Record]:
         while True:
             await self._records._fetch()
             if batch := self._records._batches.take():

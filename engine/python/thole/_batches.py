@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import errno
 import itertools
-from typing import Deque, List, NamedTuple, Optional
+from collections import deque
+from typing import NamedTuple
 
 from ._connection import Connection
 from ._reader import Reader
@@ -18,7 +19,7 @@ from ._values import Record
 _GROWTH = 32
 
 
-def _first_batch(records: Deque[Record]) -> List[Record]:
+def _first_batch(records: deque[Record]) -> list[Record]:
     batch = []
     for record in records:
         batch.append(record)
@@ -27,7 +28,7 @@ def _first_batch(records: Deque[Record]) -> List[Record]:
     return batch
 
 
-def _remove(records: Deque[Record], count: int) -> List[Record]:
+def _remove(records: deque[Record], count: int) -> list[Record]:
     """It is one step, so that no exception leaves a part of a batch."""
     return [*itertools.starmap(records.popleft, [()] * count)]
 
@@ -49,10 +50,10 @@ class Batches:
     def __init__(self, reader: Reader) -> None:
         self._reader = reader
         self._end = -1  # The offset after the last batch that take() has returned.
-        self._search: Optional[_Search] = None
-        self._found: List[Record] = []
+        self._search: _Search | None = None
+        self._found: list[Record] = []
 
-    def take(self) -> List[Record]:
+    def take(self) -> list[Record]:
         """Remove the first held batch. Returns [] if there is none, or if it needs advance()."""
         records, found = self._reader.held.records, self._found
         part = _first_batch(records)

@@ -8,7 +8,7 @@ import sys
 import threading
 from time import monotonic
 from types import TracebackType
-from typing import Iterable, Optional, Type, Union
+from collections.abc import Iterable
 
 from . import _native
 from ._arguments import (NO_LIMIT, Data, Limit, batch_of, bytes_of, duration_ns, flag_of, number_of,
@@ -31,7 +31,7 @@ def version() -> str:
     return str(library.thole_version().decode())
 
 
-def group_of_key(key: Union[str, bytes], group_count: int) -> int:
+def group_of_key(key: str | bytes, group_count: int) -> int:
     """The group of a key among `group_count` groups. Text counts as its bytes in UTF-8."""
     group_count = number_of("group_count", group_count, GROUPS_MAX, least=1)
     data = utf8_of("key", key) if isinstance(key, str) else bytes_of(key)
@@ -56,7 +56,7 @@ class Append(Outcome):
         self._waiting.connection.notice(self)
         return failure
 
-    def result(self, timeout: Optional[float] = None) -> Optional[int]:
+    def result(self, timeout: float | None = None) -> int | None:
         """Wait for the outcome. Returns the offset, or raises Refused or Unknown. After `timeout`
         seconds it raises Error with errno.ETIMEDOUT, and the append continues."""
         limit = NO_LIMIT if timeout is None else Limit(timeout)
@@ -70,7 +70,7 @@ class Append(Outcome):
         return self._offset
 
     @property
-    def outcome(self) -> Optional[str]:
+    def outcome(self) -> str | None:
         """One of OUTCOMES; None: not known yet."""
         if not self._is_done:
             return None
@@ -79,7 +79,7 @@ class Append(Outcome):
         return "committed" if self._failure is None else self._look(self._failure).outcome
 
     @property
-    def offset(self) -> Optional[int]:
+    def offset(self) -> int | None:
         """None: the append has not succeeded, or the cluster no longer knows its offset."""
         return self._offset if self.outcome in ("committed", "replicated") else None
 
@@ -108,8 +108,8 @@ class Lock:
     def __enter__(self) -> Lock:
         return self
 
-    def __exit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
-                 traceback: Optional[TracebackType]) -> None:
+    def __exit__(self, kind: type[BaseException] | None, value: BaseException | None,
+                 traceback: TracebackType | None) -> None:
         """The end of the block releases the lock. A normal end then raises like flush(). If the
         release has failed too, it raises that error, with the failed append as its `__cause__`."""
         client, failure = self._client, None
@@ -122,23 +122,23 @@ class Lock:
         if value is None:  # Otherwise the caller gets the exception that ended the block.
             client._connection.report_lock(client._get_caller(), failure)
 
-    def submit(self, data: Data, expect: Optional[int] = None, *,
-               timeout: Optional[float] = None) -> Append:
+    def submit(self, data: Data, expect: int | None = None, *,
+               timeout: float | None = None) -> Append:
         """Like Client.submit()."""
         return self._client._submit(self._tenure, bytes_of(data), expect, Limit(timeout), True)
 
-    def append(self, data: Data, expect: Optional[int] = None, *,
-               timeout: Optional[float] = None) -> Optional[int]:
+    def append(self, data: Data, expect: int | None = None, *,
+               timeout: float | None = None) -> int | None:
         """Like Client.append()."""
         return self._client._append(self._tenure, bytes_of(data), expect, timeout)
 
-    def submit_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
-                     timeout: Optional[float] = None) -> Append:
+    def submit_batch(self, records: Iterable[Data], expect: int | None = None, *,
+                     timeout: float | None = None) -> Append:
         """Like Client.submit_batch()."""
         return self._client._submit(self._tenure, batch_of(records), expect, Limit(timeout), True)
 
-    def append_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
-                     timeout: Optional[float] = None) -> Optional[int]:
+    def append_batch(self, records: Iterable[Data], expect: int | None = None, *,
+                     timeout: float | None = None) -> int | None:
         """Like Client.append_batch()."""
         return self._client._append(self._tenure, batch_of(records), expect, timeout)
 
@@ -168,10 +168,10 @@ class Client:
     selects the default. Every `timeout` is in seconds. If a call gets none, only the client's
     limits its wait."""
 
-    def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
-                 cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
+    def __init__(self, config: ConfigPath | None = None, *, addresses: str | None = None,
+                 cluster: int = 0, session: str | None = None, memory_bytes: int = 0,
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
-                 key: Optional[Key] = None, net: Optional[str] = None,
+                 key: Key | None = None, net: str | None = None,
                  group_count: int = 0, ack: str = "durable",
                  repeats: str = "check", touch_memory: bool = False) -> None:
         key = hidden(key)
@@ -183,19 +183,19 @@ class Client:
         self._local = threading.local()  # Under gevent each greenlet has its own.
         self._tenure = 1
         self._handled = sys.exc_info()[1]  # The client may begin and end within a handler.
-        self._locker: Optional[threading.Thread] = None  # From lock() to unlock().
-        self._reopener: Optional[threading.Thread] = None
+        self._locker: threading.Thread | None = None  # From lock() to unlock().
+        self._reopener: threading.Thread | None = None
         self._held_lock = False  # When the program last heard of it.
 
     def __enter__(self) -> Client:
         return self
 
-    def __exit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
-                 traceback: Optional[TracebackType]) -> None:
+    def __exit__(self, kind: type[BaseException] | None, value: BaseException | None,
+                 traceback: TracebackType | None) -> None:
         """The end of the block is a close()."""
         self._close(value, NO_LIMIT, True)
 
-    def close(self, timeout: Optional[float] = None, *, check: bool = True) -> int:
+    def close(self, timeout: float | None = None, *, check: bool = True) -> int:
         """Refuse further appends, flush, and close the client. Returns or raises like flush().
         Appends that have no outcome after `timeout` seconds count as failed.
 
@@ -205,7 +205,7 @@ class Client:
         return self._close(None if cause is self._handled else cause, Limit(timeout),
                            flag_of("check", check))
 
-    def _close(self, cause: Optional[BaseException], limit: Limit, check: bool) -> int:
+    def _close(self, cause: BaseException | None, limit: Limit, check: bool) -> int:
         connection = self._connection
         if connection.is_inherited():
             connection.close()
@@ -230,12 +230,12 @@ class Client:
         caller = self._local.caller = self._connection.caller_of(threading.current_thread())
         return caller
 
-    def _open_read(self) -> Optional[Reader]:
+    def _open_read(self) -> Reader | None:
         """The read that returned the last record, if the caller still has its iterator."""
         reader = None if self._latest.reader is None else self._latest.reader()
         return None if reader is None or reader.is_over else reader
 
-    def poll(self, timeout: Optional[float] = None) -> bool:
+    def poll(self, timeout: float | None = None) -> bool:
         """Send and receive, and wait for an event, at most `timeout` seconds. Returns True if there
         was one: an outcome, a record or the end of the current read, or the loss of the lock."""
         connection, waiting, read = self._connection, self._waiting, self._open_read()
@@ -260,7 +260,7 @@ class Client:
 
     # ---- Appends ----
 
-    def _submit(self, tenure: int, data: Payload, expect: Optional[int], limit: Limit,
+    def _submit(self, tenure: int, data: Payload, expect: int | None, limit: Limit,
                 sends: bool) -> Append:
         # A constructor would be slow. An attribute that is added later would cost a dictionary.
         append = Append()
@@ -285,15 +285,15 @@ class Client:
                 self._waiting.send(limit)
         return append
 
-    def _wait_for_room(self, append: Append, tenure: int, data: Payload, expect: Optional[int],
+    def _wait_for_room(self, append: Append, tenure: int, data: Payload, expect: int | None,
                        limit: Limit) -> None:
         if not self._waiting.until(lambda: self._connection.offer(append, tenure, data, expect),
                                    limit):
             raise Error(errno.ETIMEDOUT, self._connection.with_cause(
                 f"nothing was appended: the client had no room within {limit.seconds:g} s", limit))
 
-    def _append(self, tenure: int, data: Payload, expect: Optional[int],
-                timeout: Optional[float]) -> Optional[int]:
+    def _append(self, tenure: int, data: Payload, expect: int | None,
+                timeout: float | None) -> int | None:
         limit = NO_LIMIT if timeout is None else Limit(timeout)
         append = self._submit(tenure, data, expect, limit, False)
         if not append._wait(limit):
@@ -303,8 +303,8 @@ class Client:
             raise error
         return append.result()
 
-    def submit(self, data: Data, expect: Optional[int] = None, *,
-               timeout: Optional[float] = None) -> Append:
+    def submit(self, data: Data, expect: int | None = None, *,
+               timeout: float | None = None) -> Append:
         """Send a record and return its Append, without waiting for the outcome. With `expect`, the
         record is refused unless it gets that offset.
 
@@ -314,19 +314,19 @@ class Client:
         return self._submit(self._tenure, data if isinstance(data, bytes) else bytes_of(data),
                             expect, NO_LIMIT if timeout is None else Limit(timeout), True)
 
-    def append(self, data: Data, expect: Optional[int] = None, *,
-               timeout: Optional[float] = None) -> Optional[int]:
+    def append(self, data: Data, expect: int | None = None, *,
+               timeout: float | None = None) -> int | None:
         """Append a record, wait for its outcome, and return its offset."""
         return self._append(self._tenure, bytes_of(data), expect, timeout)
 
-    def submit_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
-                     timeout: Optional[float] = None) -> Append:
+    def submit_batch(self, records: Iterable[Data], expect: int | None = None, *,
+                     timeout: float | None = None) -> Append:
         """Like submit(), for records that are committed together at adjacent offsets, or not at
         all. Raises Error with errno.EMSGSIZE if they exceed the limits of a batch."""
         return self._submit(self._tenure, batch_of(records), expect, Limit(timeout), True)
 
-    def append_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
-                     timeout: Optional[float] = None) -> Optional[int]:
+    def append_batch(self, records: Iterable[Data], expect: int | None = None, *,
+                     timeout: float | None = None) -> int | None:
         """Append a batch, wait for its outcome, and return the offset of its first record."""
         return self._append(self._tenure, batch_of(records), expect, timeout)
 
@@ -340,7 +340,7 @@ class Client:
             connection.settle()
             return int(connection.call_held(library.thole_pending))
 
-    def flush(self, timeout: Optional[float] = None, *, check: bool = True) -> int:
+    def flush(self, timeout: float | None = None, *, check: bool = True) -> int:
         """Wait until every earlier append has an outcome. Raises the first failure since the last
         flush, unless the program has looked at that outcome. With `check=False` it returns the
         number of these failures instead. The flush of another thread does not hide the failures of
@@ -356,12 +356,12 @@ class Client:
 
     # ---- The session ----
 
-    def _ask(self, verb: int, timeout: Optional[float], name: str = "", value: int = 0) -> Request:
+    def _ask(self, verb: int, timeout: float | None, name: str = "", value: int = 0) -> Request:
         request = Request(self._connection, verb, timeout, name, value)
         self._waiting.complete(request, NO_LIMIT)
         return request
 
-    def connect(self, timeout: Optional[float] = SESSION_WAIT_S) -> Session:
+    def connect(self, timeout: float | None = SESSION_WAIT_S) -> Session:
         """Open the session now, and return it. It has used `next` - 1 sequence numbers so far.
         With the timeout 0 the client goes on opening it during later calls."""
         seconds = seconds_or_forever("timeout", timeout)
@@ -403,15 +403,15 @@ class Client:
                 connection.reopen()
                 self._reopener = threading.current_thread()
 
-    def end_session(self, name: str, timeout: Optional[float] = None) -> bool:
+    def end_session(self, name: str, timeout: float | None = None) -> bool:
         """End a named session: its writer stops, and its numbers begin at 1 again. Returns whether
         there was one."""
         return self._ask(_native.END_SESSION, timeout, name).has_found
 
     # ---- Locks ----
 
-    def lock(self, name: str, *, lease: float = 0.0, wait: Optional[float] = None,
-             timeout: Optional[float] = None) -> Lock:
+    def lock(self, name: str, *, lease: float = 0.0, wait: float | None = None,
+             timeout: float | None = None) -> Lock:
         """Wait for a lock. From now on the client appends only while it holds one, and otherwise
         raises Error with errno.ENOLCK. Calls that wait, and poll(), renew the `lease` (seconds; 0:
         the default). Locks do not nest, and threads that contend need a client each. thole.h has
@@ -445,7 +445,7 @@ class Client:
         """The rest of the lease in seconds; 0: the client holds no lock."""
         return self._connection.lease_left()
 
-    def unlock(self, timeout: Optional[float] = None) -> None:
+    def unlock(self, timeout: float | None = None) -> None:
         """Wait until every append has an outcome, and release the lock. Raises Error with
         errno.ENOLCK if the lock was lost before."""
         try:
@@ -455,11 +455,11 @@ class Client:
 
     # ---- Reads ----
 
-    def read(self, start: Optional[int] = None, count: int = 0, *, last: int = 0,
-             follow: bool = False, node: int = 0, since: Optional[Time] = None,
-             until: Optional[Time] = None, timeout: Optional[float] = None, previous: int = 0,
+    def read(self, start: int | None = None, count: int = 0, *, last: int = 0,
+             follow: bool = False, node: int = 0, since: Time | None = None,
+             until: Time | None = None, timeout: float | None = None, previous: int = 0,
              stale: bool = False, accept_trimmed: bool = False,
-             linearizable: Optional[bool] = None) -> Records:
+             linearizable: bool | None = None) -> Records:
         """Returns an iterator of committed records, in order, each once. It starts at `start`, or
         `last` records before that. The default is START, or END with `last`. It ends after `count`
         records or at the committed end. With `follow` it waits there for further records. The read
@@ -487,10 +487,10 @@ class Client:
         return Records(collections.deque.popleft,
                        Queues(self._waiting, self._latest, reader, timeout))
 
-    def tail(self, last: Optional[int] = None, *, count: int = 0, node: int = 0,
-             since: Optional[Time] = None, until: Optional[Time] = None,
-             timeout: Optional[float] = None, stale: bool = False, accept_trimmed: bool = False,
-             linearizable: Optional[bool] = None) -> Records:
+    def tail(self, last: int | None = None, *, count: int = 0, node: int = 0,
+             since: Time | None = None, until: Time | None = None,
+             timeout: float | None = None, stale: bool = False, accept_trimmed: bool = False,
+             linearizable: bool | None = None) -> Records:
         """The last records, and then all new ones. `last` is 10, or unlimited with `since`. It
         counts from where the log ends at the first next(). So call bounds() of the iterator before
         you cause a record that it must return."""
@@ -498,7 +498,7 @@ class Client:
                          since=since, until=until, timeout=timeout, stale=stale,
                          accept_trimmed=accept_trimmed, linearizable=linearizable)
 
-    def offset_at(self, when: Time, timeout: Optional[float] = None, *, stale: bool = False,
+    def offset_at(self, when: Time, timeout: float | None = None, *, stale: bool = False,
                   accept_trimmed: bool = False) -> int:
         """The offset of the first record with at least this time, or else the end of the log. It
         fails like a read() since that time."""
@@ -509,27 +509,27 @@ class Client:
 
     # ---- Positions and status ----
 
-    def set_position(self, name: str, offset: int, timeout: Optional[float] = None) -> int:
+    def set_position(self, name: str, offset: int, timeout: float | None = None) -> int:
         """Store in the cluster that the reader `name` needs the records from `offset` on. A higher
         position stays, with a warning. Returns the stored one."""
         offset = number_of("offset", offset)
         return self._ask(_native.SET_POSITION, timeout, name, offset).position()
 
-    def rewind_position(self, name: str, offset: int, timeout: Optional[float] = None) -> int:
+    def rewind_position(self, name: str, offset: int, timeout: float | None = None) -> int:
         """Like set_position(), to set a position back. A lower one stays."""
         offset = number_of("offset", offset)
         return self._ask(_native.REWIND_POSITION, timeout, name, offset).position()
 
-    def forget_position(self, name: str, timeout: Optional[float] = None) -> bool:
+    def forget_position(self, name: str, timeout: float | None = None) -> bool:
         """Remove the position of the reader `name`. Returns whether there was one."""
         return self._ask(_native.FORGET_POSITION, timeout, name).has_found
 
-    def position(self, name: str, timeout: Optional[float] = None) -> Optional[int]:
+    def position(self, name: str, timeout: float | None = None) -> int | None:
         """The stored position of the reader `name`, or None."""
         request = self._ask(_native.GET_POSITION, timeout, name)
         return request.value if request.has_found else None
 
-    def trim(self, before: int, timeout: Optional[float] = None, *, force: bool = False,
+    def trim(self, before: int, timeout: float | None = None, *, force: bool = False,
              up_to_readers: bool = False) -> int:
         """Remove the whole segments below the offset `before` from all nodes, for good. Returns the
         offset at which the log then begins. With keys it needs the role admin.
@@ -547,7 +547,7 @@ class Client:
         """The status of every member. Waits at most `timeout` seconds for their answers."""
         return self._ask(_native.GET_STATUS, seconds_or_forever("timeout", timeout)).status()
 
-    def group_count(self, timeout: Optional[float] = None) -> int:
+    def group_count(self, timeout: float | None = None) -> int:
         """The number of groups that the nodes run. This client has only the records of one."""
         return self._ask(_native.GET_GROUP_COUNT, timeout).value
 
@@ -557,7 +557,7 @@ class Client:
         self._waiting.has_loop = True
         return int(self._connection.call(library.thole_fd))
 
-    def wait_s(self) -> Optional[float]:
+    def wait_s(self) -> float | None:
         """Seconds after which to call poll() even if nothing arrives; None: never."""
         wait_ms: int = self._connection.call(library.thole_timeout_ms)
         read = self._open_read()

@@ -20,7 +20,8 @@ import threading
 import time
 import warnings
 import weakref
-from typing import Any, Callable, Dict, List, Optional, Sequence, Set, Tuple, Type, Union
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from . import _native
 from ._arguments import Limit, number_of, text_of
@@ -34,7 +35,7 @@ from ._values import (ANY_OFFSET, FORGOTTEN, NO_OFFSET, OUTCOMES, REASONS, Error
 COMPLETIONS_AT_ONCE = 256
 SNAPSHOT_INTERVAL_S = 0.1  # A snapshot of the health for each wait would slow append().
 
-Payload = Union[bytes, List[bytes]]  # A record or a batch.
+Payload = bytes | list[bytes]  # A record or a batch.
 
 _forks = 0  # How many fork() calls are between the first process and this one.
 
@@ -50,7 +51,7 @@ os.register_at_fork(after_in_child=_count_fork)
 opened: weakref.WeakSet[Connection] = weakref.WeakSet()
 
 
-def _close_all(descriptors: List[int]) -> None:
+def _close_all(descriptors: list[int]) -> None:
     while descriptors:
         os.close(descriptors.pop())
 
@@ -64,15 +65,15 @@ def _judge_unclosed(forks: int, caller: Caller, is_closing: bool, handle: _nativ
 
 class Connection:
     def __init__(self, settings: Settings) -> None:
-        self.appends: Dict[int, Outcome] = {}  # Those without an outcome, by tag.
-        self.descriptors: List[int] = []  # They are closed with the client.
+        self.appends: dict[int, Outcome] = {}  # Those without an outcome, by tag.
+        self.descriptors: list[int] = []  # They are closed with the client.
         self.is_closing = False  # The last flush has begun, and would miss further records.
         self.is_early = settings.ack == "early"
         self.settled_count = 0
-        self.threads: Set[int] = set()
+        self.threads: set[int] = set()
         self.uses_lock = False
         self._callers: weakref.WeakKeyDictionary[object, Caller] = weakref.WeakKeyDictionary()
-        self._caller: Optional[Caller] = None  # libthole has this one and `_tenure`, unless 0.
+        self._caller: Caller | None = None  # libthole has this one and `_tenure`, unless 0.
         self._tenure = 0
         self._last_tag = 0
         self._completions = (_native.Completion * COMPLETIONS_AT_ONCE)()
@@ -81,9 +82,9 @@ class Connection:
         self._health_s = 0.0  # When it was taken.
         self._is_blocked = False  # A thread waits in libthole, and holds the mutex.
         self._lookup = _native.Lookup()
-        self._resolver: Optional[threading.Thread] = None
-        self._parts: Dict[weakref.ref[Any], Tuple[Any, Part]] = {}
-        self._dropped: List[weakref.ref[Any]] = []
+        self._resolver: threading.Thread | None = None
+        self._parts: dict[weakref.ref[Any], tuple[Any, Part]] = {}
+        self._dropped: list[weakref.ref[Any]] = []
         self._mutex = threading.RLock()  # A signal handler may call while its thread holds it.
         self._forks = _forks
         self._handle = settings.open()
@@ -127,8 +128,8 @@ class Connection:
         if result < 0:
             raise self.error(result)
 
-    def error(self, result: int, timeout_kind: Type[Error] = Error) -> Error:
-        kind: Type[Error] = timeout_kind if result == -errno.ETIMEDOUT else Error
+    def error(self, result: int, timeout_kind: type[Error] = Error) -> Error:
+        kind: type[Error] = timeout_kind if result == -errno.ETIMEDOUT else Error
         return kind(-result, with_python_names(self.call_held(library.thole_error_text)))
 
     def with_cause(self, text: str, limit: Limit) -> str:
@@ -240,7 +241,7 @@ class Connection:
             raise verdict.error
         return verdict.loss_count
 
-    def report_lock(self, caller: Caller, failure: Optional[Error]) -> None:
+    def report_lock(self, caller: Caller, failure: Error | None) -> None:
         """The end of a lock's block, whose release has waited for all outcomes."""
         try:
             self.report([caller], True)
@@ -251,7 +252,7 @@ class Connection:
         if failure is not None:
             raise failure
 
-    def close_for(self, callers: Sequence[Caller], cause: Optional[BaseException]) -> None:
+    def close_for(self, callers: Sequence[Caller], cause: BaseException | None) -> None:
         """Every caller keeps its verdict for its own close(). `cause` is the exception that is
         under way. No verdict may replace it."""
         with self.exclusive():
@@ -307,7 +308,7 @@ class Connection:
 
     # ---- Appends ----
 
-    def offer(self, append: Outcome, tenure: int, data: Payload, expect: Optional[int]) -> bool:
+    def offer(self, append: Outcome, tenure: int, data: Payload, expect: int | None) -> bool:
         """Queue a record or a batch. Returns False if too many appends have no outcome."""
         with self._mutex if self._forks == _forks else self.exclusive():  # It saves a call.
             if self.is_closing:
@@ -344,7 +345,7 @@ class Connection:
                 self.appends.pop(tag, None)
                 raise
 
-    def _prepare(self, data: Payload, expect: Optional[int], tag: int) -> Callable[[], Any]:
+    def _prepare(self, data: Payload, expect: int | None, tag: int) -> Callable[[], Any]:
         offset = ANY_OFFSET if expect is None else number_of("expect", expect)
         if isinstance(data, bytes):
             return functools.partial(library.thole_append_at, self._handle, data, len(data), offset,

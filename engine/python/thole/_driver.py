@@ -9,7 +9,8 @@ import asyncio
 import errno
 import functools
 import math
-from typing import Any, Awaitable, Callable, Dict, Optional, TypeVar, cast
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeVar, cast
 
 from ._arguments import NO_LIMIT, Limit
 from ._async_appends import AppendQueue
@@ -37,16 +38,16 @@ class Driver:
     def __init__(self, settings: Settings) -> None:
         self.loop = asyncio.get_running_loop()
         self.appends = AppendQueue()
-        self.connection: Optional[Connection] = None
+        self.connection: Connection | None = None
         self.is_closed = False
         self._settings = settings
         self._is_opening = False
         self._step_is_due = False
-        self._timer: Optional[asyncio.TimerHandle] = None
-        self._waiters: Dict[asyncio.Future[None], Optional[Callable[[], None]]] = {}
+        self._timer: asyncio.TimerHandle | None = None
+        self._waiters: dict[asyncio.Future[None], Callable[[], None] | None] = {}
 
     async def until(self, check: Callable[[Connection], object], limit: Limit = NO_LIMIT,
-                    on_cancel: Optional[Callable[[], None]] = None) -> bool:
+                    on_cancel: Callable[[], None] | None = None) -> bool:
         """Wait until the connection is open and check() is true. Returns False if the time has
         passed. If the task is cancelled, the connection calls on_cancel() before it sends again."""
         needs_step = True  # The first check may begin something.
@@ -122,7 +123,7 @@ class Driver:
         self._timer = (None if timeout_ms < 0 else
                        self.loop.call_later(timeout_ms / 1000, self._step))
 
-    def _wake(self, error: Optional[BaseException] = None) -> None:
+    def _wake(self, error: BaseException | None = None) -> None:
         for waiter in self._waiters:
             if waiter.done():
                 continue

@@ -6,7 +6,7 @@ import errno
 import itertools
 import re
 import sys
-from typing import NamedTuple, Optional, Type
+from typing import NamedTuple
 
 from . import _native
 from ._native import library
@@ -31,7 +31,7 @@ class Cause(NamedTuple):
     remedy: str
 
     def error(self) -> NotCommitted:
-        kind: Type[NotCommitted] = Refused if self.outcome == "refused" else Unknown
+        kind: type[NotCommitted] = Refused if self.outcome == "refused" else Unknown
         if self.reason == "full" and self.detail > 0:
             kind = TooManyNames
         return kind(*self)
@@ -56,13 +56,13 @@ class Caller:
     def __init__(self) -> None:
         self.number = next(_numbers)
         # libthole has released it, but the program has not got it yet.
-        self.verdict: Optional[Verdict] = None
+        self.verdict: Verdict | None = None
 
     def loss_count(self) -> int:
         return 0 if self.verdict is None else self.verdict.loss_count
 
 
-def find_verdict(handle: _native.Handle, caller: Caller, is_closing: bool) -> Optional[Verdict]:
+def find_verdict(handle: _native.Handle, caller: Caller, is_closing: bool) -> Verdict | None:
     """It changes no loss."""
     loss = _native.Loss(ctypes.sizeof(_native.Loss), caller.number)
     if not handle or library.thole_get_losses(handle, loss, is_closing) != -errno.EIO:
@@ -76,7 +76,7 @@ def find_verdict(handle: _native.Handle, caller: Caller, is_closing: bool) -> Op
                    loss.count, loss.kind, loss.mark)
 
 
-def ends_well(cause: Optional[BaseException]) -> bool:
+def ends_well(cause: BaseException | None) -> bool:
     """Whether the program can exit with 0 after this exception, without having caught it.
     asyncio.run() answers sys.exit() by cancelling its tasks."""
     while cause is not None and not isinstance(cause, (SystemExit, GeneratorExit, Exception)):
@@ -98,9 +98,9 @@ class Outcome:
 
     sequence: int = 0  # The record's number in its session; 0: it has none, or no outcome yet.
     _tag = 0
-    _offset: Optional[int] = None
-    _failure: Optional[Cause] = None
-    _caller: Optional[Caller] = None  # None: its failure is never a loss.
+    _offset: int | None = None
+    _failure: Cause | None = None
+    _caller: Caller | None = None  # None: its failure is never a loss.
     _is_done = False
     _is_early = False
 

@@ -8,7 +8,8 @@ import errno
 import io
 import itertools
 import warnings
-from typing import Callable, Deque, NamedTuple, Optional
+from collections.abc import Callable
+from typing import NamedTuple
 
 from . import _native
 from ._arguments import UINT64_MAX, Limit, flag_of, number_of
@@ -30,9 +31,9 @@ _ITEM_BYTES = ctypes.sizeof(_native.Item)
 _set_attributes = vars(Record)["__dict__"].__set__
 
 
-def range_of(start: Optional[int], count: int, last: int, *, follow: bool, node: int,
-             since: Optional[Time], until: Optional[Time], stale: bool, accept_trimmed: bool,
-             linearizable: Optional[bool]) -> _native.Range:
+def range_of(start: int | None, count: int, last: int, *, follow: bool, node: int,
+             since: Time | None, until: Time | None, stale: bool, accept_trimmed: bool,
+             linearizable: bool | None) -> _native.Range:
     if start is None:
         start = END if last else START
     elif isinstance(start, int) and start < 0:
@@ -67,7 +68,7 @@ def period_start(bounds: Bounds, accept_trimmed: bool) -> int:
 
 
 class _Held(NamedTuple):
-    records: Deque[Record]
+    records: collections.deque[Record]
     end: int  # The offset after the last record.
 
 
@@ -87,7 +88,7 @@ class _Room:
         return len(self.data) < _LARGE_BYTES_MAX and (
             result == -errno.EMSGSIZE or (result > 0 and self.items[last_mark] != 0))
 
-    def unpack(self, count: int) -> Deque[Record]:
+    def unpack(self, count: int) -> collections.deque[Record]:
         """Works on whole columns, so that no Python code runs for a single record."""
         rows = memoryview(self.items)[:count * _ITEM_BYTES]
         words, step = rows.cast("Q"), _ITEM_BYTES // 8
@@ -116,7 +117,7 @@ class Reader:
         self._bounds = _native.Bounds(ctypes.sizeof(_native.Bounds))
         self._has_bounds = False
         self._room = _Room(RECORDS_HELD_MAX, DATA_HELD_MAX)
-        self.error: Optional[OSError] = None
+        self.error: OSError | None = None
 
     def beside(self, offset: int, last: int, count: int) -> Reader:
         """A reader of other records from the same source. It waits for a node that lags."""

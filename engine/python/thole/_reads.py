@@ -2,7 +2,9 @@
 from __future__ import annotations
 
 import weakref
-from typing import TYPE_CHECKING, Callable, Deque, Iterator, List, Optional
+from collections import deque
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING
 
 from ._arguments import Limit
 from ._batches import Batches
@@ -14,7 +16,7 @@ from ._waiting import Waiting, yield_to_greenlets
 class Latest:
     """The read of a client that has returned the last record."""
 
-    reader: Optional[weakref.ref[Reader]] = None
+    reader: weakref.ref[Reader] | None = None
 
 
 class Queues:
@@ -22,7 +24,7 @@ class Queues:
     the caller has removed all of them."""
 
     def __init__(self, waiting: Waiting, latest: Latest, reader: Reader,
-                 timeout: Optional[float]) -> None:
+                 timeout: float | None) -> None:
         self.waiting = waiting
         self.reader = reader
         self._latest = latest
@@ -32,7 +34,7 @@ class Queues:
     def __iter__(self) -> Queues:
         return self
 
-    def __next__(self) -> Deque[Record]:
+    def __next__(self) -> deque[Record]:
         reader = self.reader
         while not reader.is_over:
             records = reader.held.records
@@ -67,7 +69,7 @@ class Records(_RecordMap):
     # This is a map() that calls deque.popleft() on the queues of Queues. Both are C code of the
     # interpreter, so no exception can occur after a record has left the queue and before the caller
     # has it.
-    def __init__(self, take: Callable[[Deque[Record]], Record], queues: Queues) -> None:
+    def __init__(self, take: Callable[[deque[Record]], Record], queues: Queues) -> None:
         self._queues = queues
         self._batches = Batches(queues.reader)
 
@@ -76,12 +78,12 @@ class Records(_RecordMap):
         self._queues.wait(self._queues.reader.has_bounds)
         return self._queues.reader.bounds()
 
-    def batches(self) -> Iterator[List[Record]]:
+    def batches(self) -> Iterator[list[Record]]:
         """One list for each batch. A record outside of a batch comes alone. Each batch is whole,
         even if the range or next() has divided it. So the lists can exceed the range."""
         return filter(None, map(self._take_batch, self._queues))
 
-    def _take_batch(self, _: object) -> List[Record]:
+    def _take_batch(self, _: object) -> list[Record]:
         with self._queues.waiting.connection.exclusive():
             batch = self._batches.take()
         if not batch:

@@ -4,7 +4,6 @@ from __future__ import annotations
 import ctypes
 import errno
 import warnings
-from typing import Dict, Optional
 
 from . import _native
 from ._arguments import Limit, flag_of, name_of
@@ -30,7 +29,7 @@ def trim_verb(force: bool, up_to_readers: bool) -> int:
 class Request:
     """Call has_ended() until it is true, and then close(), which otherwise cancels the request."""
 
-    def __init__(self, connection: Connection, verb: int, timeout: Optional[float], name: str = "",
+    def __init__(self, connection: Connection, verb: int, timeout: float | None, name: str = "",
                  value: int = 0) -> None:
         self.has_found = True  # False: there is no position or session of this name.
         self._connection = connection
@@ -38,7 +37,7 @@ class Request:
                                     0 if timeout is None else Limit(timeout).whole_ns(), verb)
         self._answer = _native.Answer(ctypes.sizeof(_native.Answer))
         self._part = _native.Part()
-        self._addresses: Dict[int, str] = {}  # Of the nodes of a status.
+        self._addresses: dict[int, str] = {}  # Of the nodes of a status.
 
     def has_ended(self) -> bool:
         """The first call begins the request. Raises its error. Call it within exclusive()."""

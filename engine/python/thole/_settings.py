@@ -4,14 +4,14 @@ from __future__ import annotations
 import ctypes
 import errno
 import os
-from typing import Any, NamedTuple, Optional, Union
+from typing import Any, NamedTuple
 
 from . import _native
 from ._arguments import UINT64_MAX, duration_ns, name_of, number_of, text_of
 from ._values import GROUPS_MAX, Error, InvalidValue
 
-ConfigPath = Union[str, bytes, "os.PathLike[str]"]
-Key = Union[str, bytes]  # A line of `thole key new`.
+ConfigPath = str | bytes | os.PathLike[str]
+Key = str | bytes  # A line of `thole key new`.
 ACKS = ("durable", "early")
 REPEATS = ("check_recovered", "check", "accept")
 
@@ -36,16 +36,16 @@ def hidden(key: Any) -> Any:
 class Settings(NamedTuple):
     """The arguments of Client()."""
 
-    config: Optional[ConfigPath]
-    addresses: Optional[str]
+    config: ConfigPath | None
+    addresses: str | None
     cluster: int
-    session: Optional[str]
+    session: str | None
     memory_bytes: int
     timeout: float
     records_max: int
     group: int
-    key: Optional[Key]
-    net: Optional[str]
+    key: Key | None
+    net: str | None
     group_count: int
     ack: str
     repeats: str

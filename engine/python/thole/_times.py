@@ -5,7 +5,6 @@ import ctypes
 import datetime
 import errno
 import time
-from typing import Optional, Union
 
 from . import _native
 from ._arguments import name_of
@@ -13,7 +12,7 @@ from ._values import InvalidType, InvalidValue
 
 # A datetime without a zone is local time. A timedelta counts back from now. An int is nanoseconds
 # since 1970, as from time.time_ns(). A text means the same as for `thole read --since`.
-Time = Union[datetime.datetime, datetime.date, datetime.timedelta, int, str]
+Time = datetime.datetime | datetime.date | datetime.timedelta | int | str
 
 _MICROSECOND = datetime.timedelta(microseconds=1)
 _TIME_NS_MAX = 2**63 - 1
@@ -48,7 +47,7 @@ def nanoseconds(when: Time) -> int:
     return max(1, min(count, _TIME_NS_MAX))
 
 
-def tail_length(last: Optional[int], since: Optional[Time]) -> int:
+def tail_length(last: int | None, since: Time | None) -> int:
     """How many records before the end a tail begins at most."""
     if last is not None:
         return last

@@ -3,7 +3,8 @@ from __future__ import annotations
 
 import datetime
 import errno
-from typing import Any, List, NamedTuple, Optional, Sequence, Tuple
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 NO_OFFSET = 2**64 - 1  # The C library's value for an offset that the cluster no longer knows.
 START = 2**64 - 1  # Read from the start of the log.
@@ -43,12 +44,12 @@ class Record(_RecordFields):
         return bool(self._marks and self._marks[self.offset - self._first_offset])
 
     @property
-    def time_ns(self) -> Optional[int]:
+    def time_ns(self) -> int | None:
         """When the leader accepted it, in nanoseconds since 1970. None if it has no time."""
         return self._times_ns[self.offset - self._first_offset] or None if self._times_ns else None
 
     @property
-    def time(self) -> Optional[datetime.datetime]:
+    def time(self) -> datetime.datetime | None:
         """`time_ns` as a datetime in UTC, rounded down to microseconds."""
         time_ns = self.time_ns
         return None if time_ns is None else EPOCH + datetime.timedelta(microseconds=time_ns // 1000)
@@ -56,7 +57,7 @@ class Record(_RecordFields):
     def __setattr__(self, name: str, value: object) -> None:
         raise AttributeError("a record cannot be changed")
 
-    def __reduce__(self) -> Tuple[Any, ...]:
+    def __reduce__(self) -> tuple[Any, ...]:
         return type(self), tuple(self), {"_first_offset": self.offset,
                                          "_times_ns": (self.time_ns or 0,),
                                          "_marks": bytes([self.continues])}
@@ -100,19 +101,19 @@ class Node(NamedTuple):
 class Status(NamedTuple):
     """The result of Client.status()."""
 
-    leader: Optional[int]  # None: no node leads.
+    leader: int | None  # None: no node leads.
     available: bool  # The leader accepts appends.
-    nodes: List[Node]
+    nodes: list[Node]
 
 
 class Health(NamedTuple):
     """The result of Client.health(): what the client has learnt in its calls so far."""
 
-    leader: Optional[int]  # None: the client knows none.
-    silent_s: Optional[float]  # The age of the last answer, if any. An idle client asks nothing.
+    leader: int | None  # None: the client knows none.
+    silent_s: float | None  # The age of the last answer, if any. An idle client asks nothing.
     queued_bytes: int  # Of the records without a final outcome, with their headers.
     retransmissions: int  # Since the client was opened.
-    log_end: Optional[int]  # The newest committed end that a read of this client has heard of.
+    log_end: int | None  # The newest committed end that a read of this client has heard of.
     is_cut_off: bool  # A call has waited for a working leader for about a second or more.
 
 
@@ -163,7 +164,7 @@ class NotCommitted(Error):
         self.sequence = sequence
         self._arguments = (outcome, reason, detail, sequence, remedy)
 
-    def __reduce__(self) -> Tuple[Any, ...]:
+    def __reduce__(self) -> tuple[Any, ...]:
         return type(self), self._arguments  # A pool of processes pickles exceptions.
 
 

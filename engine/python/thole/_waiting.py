@@ -18,7 +18,7 @@ import sys
 import threading
 import time
 import types
-from typing import Callable, Deque, Dict, Optional
+from collections.abc import Callable
 
 from . import _native
 from ._arguments import Limit
@@ -71,9 +71,9 @@ class Waiting:
         self.connection = connection
         self.may_block = may_block  # In libthole, where a name server can delay a wait.
         self.signal_count = 0  # Waits in libthole that a signal has ended.
-        self._sleepers: Dict[threading.Lock, Optional[Check]] = {}
+        self._sleepers: dict[threading.Lock, Check | None] = {}
         # Sleepers with a result. Each wakes the next, because all at once would fight for the GIL.
-        self._due: Deque[threading.Lock] = collections.deque()
+        self._due: collections.deque[threading.Lock] = collections.deque()
         self.watched_until_s = 0.0  # Another thread watches the socket at most until then.
         self._bell = -1  # An eventfd that wakes that thread.
         self._has_rung = False
@@ -124,12 +124,12 @@ class Waiting:
             if self._sleepers and not self._due:
                 self._hand_over()
 
-    def complete(self, request: Request, limit: Limit) -> Optional[Error]:
+    def complete(self, request: Request, limit: Limit) -> Error | None:
         """Returns the error for the time limit, if that has passed."""
         with contextlib.closing(request):
             return None if self.until(request.has_ended, limit) else request.timeout_error(limit)
 
-    def flush(self, limit: Limit, option: int = 0) -> Optional[Error]:
+    def flush(self, limit: Limit, option: int = 0) -> Error | None:
         """It only waits."""
         with self.connection.exclusive():
             self.connection.settle()  # An exception may have left outcomes in libthole.
@@ -176,7 +176,7 @@ class Waiting:
             self._send_wait_due_s = began_s + SEND_WAIT_PARTS * (time.monotonic() - began_s)
         self.send_due_s = time.monotonic() + SEND_INTERVAL_S
 
-    def _poll_for_unsent(self) -> Optional[int]:
+    def _poll_for_unsent(self) -> int | None:
         """Poll once. Returns the client's descriptor if records remain unsent."""
         connection = self.connection
         with connection.exclusive():
