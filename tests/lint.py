@@ -2,7 +2,7 @@
 """lint.py: run the usual linters of one language.
 
     shell         shellcheck
-    python        flake8; outside tests/ also mypy, which requires type annotations
+    python        flake8, and the syntax of types; outside tests/ also mypy, which requires them
     javascript    eslint on the scripts of the report's page, and tsc on their JSDoc types
     rust          rustfmt and clippy on the crate
     go            gofmt and go vet
@@ -19,6 +19,7 @@ import concurrent.futures
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -28,21 +29,17 @@ COLUMNS_MAX = 100
 CRATE = os.path.join("engine", "rust")
 GO_MODULE = os.path.join("engine", "go")
 EXEMPT = os.path.join("tests", "lint_exempt.txt")
-# The scripts of a page share their names. tsc sees them together, so it finds the unknown ones.
-ESLINT_RULES = {"no-undef": "off", "no-unused-vars": ["error", {"vars": "local"}],
-                "max-len": ["error", COLUMNS_MAX], "eqeqeq": "error", "prefer-const": "error",
-                "curly": "error", "semi": "error", "max-lines-per-function": ["error", 70]}
-ESLINT = {"extends": "eslint:recommended", "parserOptions": {"ecmaVersion": 2020},
-          "rules": ESLINT_RULES}
-TSC = ["tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2020",
-       "--skipDefaultLibCheck", "--typeRoots", os.devnull]
+JAVASCRIPT_TOOLS = os.path.join("tests", "javascript")
+TSC_OPTIONS = ["--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2020",
+               "--skipDefaultLibCheck", "--typeRoots", os.devnull]
+OLD_TYPES = re.compile(r"\b(Optional|Union|List|Dict|Tuple|Set|FrozenSet|Type|Deque|DefaultDict)\[")
 
 
 def language(path):
     """`c`, `python`, `shell`, `javascript` or None, by the ending, else by the first line."""
     if path.endswith((".c", ".h", ".cpp")):
         return "c"
-    if path.endswith((".js", ".d.ts")):
+    if path.endswith((".js", ".mjs", ".d.ts")):
         return "javascript"
     if path.endswith(".py"):
         return "python"
@@ -82,14 +79,28 @@ def run(commands):
 
 
 def lint_javascript(files):
-    # Only Debian's own Node.js looks there for the modules of Debian's eslint.
-    os.environ["NODE_PATH"] = "/usr/share/nodejs"
-    with tempfile.NamedTemporaryFile("w", suffix=".json") as config:
-        json.dump(ESLINT, config)
-        config.flush()
-        scripts = [path for path in files if path.endswith(".js")]
-        eslint = ["eslint", "--no-eslintrc", "--format", "unix", "--config", config.name]
-        return run([(eslint, scripts), (TSC, files)])
+    """npm installs the tools outside the tree."""
+    with tempfile.TemporaryDirectory() as folder:
+        shutil.copytree(JAVASCRIPT_TOOLS, folder, dirs_exist_ok=True)
+        subprocess.run(["npm", "ci", "--engine-strict", "--ignore-scripts", "--prefer-offline",
+                        "--no-audit", "--no-fund"], cwd=folder, check=True)
+        tools = os.path.join(folder, "node_modules", ".bin")
+        eslint = [f"{tools}/eslint", "--config", os.path.join(folder, "eslint.config.mjs")]
+        return run([(eslint, [path for path in files if path.endswith((".js", ".mjs"))]),
+                    ([f"{tools}/tsc", *TSC_OPTIONS],
+                     [path for path in files if not path.startswith("tests/")])])
+
+
+def find_old_types(files):
+    """Returns 1 if a file has a type from before Python 3.10, else 0."""
+    found = False
+    for path in files:
+        with open(path, encoding="utf-8") as file:
+            for number, line in enumerate(file, 1):
+                if match := OLD_TYPES.search(line):
+                    print(f"{path}:{number}: write `X | None` or `list[X]`, not {match[1]}")
+                    found = True
+    return int(found)
 
 
 def lint_rust():
@@ -189,7 +200,7 @@ def main():
         return run([(["shellcheck", "--external-sources"], found["shell"])])
     if arguments.what == "python":
         typed = [path for path in found["python"] if not path.startswith("tests/")]
-        return run([
+        return find_old_types(found["python"]) | run([
             (["flake8", "--isolated", f"--max-line-length={COLUMNS_MAX}"], found["python"]),
             (["mypy", "--strict", "--no-error-summary", "--scripts-are-modules",
               "--cache-dir", os.devnull], typed)])

@@ -32,7 +32,7 @@ packages_part_ci=(
     cargo default-jdk-headless git golang-go valgrind
 )
 packages_part_lint=(
-    "${packages_clang[@]}" clang-format-22 clang-tidy-22 eslint flake8 mypy node-typescript
+    "${packages_clang[@]}" clang-format-22 clang-tidy-22 flake8 mypy
     shellcheck cargo default-jdk-headless golang-go rust-clippy rustfmt
 )
 packages_part_commands=("${packages_processes[@]}")

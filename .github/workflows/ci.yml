@@ -37,5 +37,5 @@ jobs:
             chmod +x "/usr/local/bin/$name"
           done
           for name in gcc-ar gcov; do ln -s "$tools/x86_64-conda-linux-gnu-$name" "/usr/local/bin/$name"; done
-          ln -s "$tools/cmake" "$tools/node" /usr/local/bin
+          ln -s "$tools/cmake" "$tools/node" "$tools/npm" /usr/local/bin
       - run: .ci/run
