@@ -130,6 +130,15 @@ void replica_note_position(struct replica *r, const struct reader_position *read
     }
 }
 
+void replica_withdraw_position(struct replica *r, const struct reader_position *reader)
+{
+    struct hold *hold = &r->space->hold;
+    const struct reader_position *stored = positions_find(&hold->table, reader);
+    if (stored != nullptr) {
+        hold->offered[stored - hold->table.readers] = stored->offset;
+    }
+}
+
 uint64_t replica_hold_waited_ns(const struct replica *r)
 {
     const uint64_t since_ns = r->space->hold.waiting_since_ns;

@@ -93,8 +93,6 @@ bool replica_has_room_for_clock(const struct replica *r);
 /* The last boundary that no hold keeps, as a position and as an index; UINT64_MAX: none holds. */
 uint64_t replica_hold_position(const struct replica *r);
 uint64_t replica_hold_index(const struct replica *r);
-/* The same index, if the positions that the archivers have tried to store were stored. */
-uint64_t replica_offered_index(const struct replica *r);
 /* Add to the batcher's limits what a hold means for clients. */
 void replica_limit_by_hold(struct replica *r);
 

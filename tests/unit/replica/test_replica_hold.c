@@ -1,5 +1,6 @@
 /* test_replica_hold.c: no retention passes a marked position, and no hold lasts for ever. */
 #include "engine/base/time/units.h"
+#include "engine/replica/space/space.h"
 #include "tests/support/log_space.h"
 
 constexpr uint64_t SHORT = 1ull << 20;
@@ -317,6 +318,25 @@ static void archiver_frees_a_full_follower_that_a_new_leader_needs(void **)
     world_close(w);
 }
 
+/* Neither request changes the table of positions. */
+static void refusal_or_rewind_withdraws_what_an_archiver_has_offered(void **)
+{
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    mark(w, 0);
+    const struct reader_position offer = archiver_at(fill(w, 30));
+    struct replica *leader = w->replica[world_wait_leader(w)];
+    const uint64_t held_index = replica_offered_index(leader);
+    for (uint32_t rewinds = 0; rewinds < 2; rewinds++) {
+        replica_note_position(leader, &offer);
+        assert_int_not_equal(replica_offered_index(leader), held_index);
+        assert_int_equal(change_position(w, rewinds ? WIRE_POSITION_REWIND : WIRE_POSITION_SET,
+                                         archiver_at(rewinds ? 0 : offer.offset + 1)),
+                         rewinds ? WIRE_POSITION_DONE : WIRE_POSITION_BEYOND_END);
+        assert_int_equal(replica_offered_index(leader), held_index);
+    }
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -332,6 +352,7 @@ int main(void)
         cmocka_unit_test(smallest_log_decides_and_discards_no_held_record),
         cmocka_unit_test(archiver_frees_a_full_follower_that_the_quorum_needs),
         cmocka_unit_test(archiver_frees_a_full_follower_that_a_new_leader_needs),
+        cmocka_unit_test(refusal_or_rewind_withdraws_what_an_archiver_has_offered),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
 }
