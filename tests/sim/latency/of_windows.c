@@ -6,7 +6,8 @@
 #include "engine/base/time/units.h"
 
 /* With their headers such records fill one entry. A second entry takes a flush of its own. */
-constexpr uint32_t IN_FLIGHT_BYTES_MAX = 58 * 1024;
+constexpr uint32_t ONE_ENTRY_BYTES = 58 * 1024;
+constexpr uint32_t IN_FLIGHT_MAX = 4096;
 
 static void prepare_flushes(struct sim_swarm *swarm)
 {
@@ -34,24 +35,22 @@ static uint64_t measure_rate(struct sim *sim, uint32_t record_bytes, uint32_t in
 
 static void in_flight_rises(struct sim *sim)
 {
-    const struct {
-        const char *what;
-        uint32_t record_bytes;
-    } loads[] = {{"64 B: the lowest rate, in % of the best with fewer in flight", 64},
-                 {"the same with 256 B", 256},
-                 {"the same with 1 KiB", 1024},
-                 {"the same with 4 KiB", 4096}};
-    for (uint32_t i = 0; i < sizeof loads / sizeof loads[0]; i++) {
-        const uint32_t count_max = IN_FLIGHT_BYTES_MAX / record_body_bytes(loads[i].record_bytes);
+    static const uint32_t sizes[] = {64, 256, 1024, 4096};
+    uint64_t lowest_percent[2] = {100, 100}; /* Of the best rate with fewer in flight. */
+    for (uint32_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         uint64_t best = 1;
-        uint64_t lowest_percent = 100;
-        for (uint32_t count = 1; count <= count_max; count += count / 8 + 1) {
-            const uint64_t rate = measure_rate(sim, loads[i].record_bytes, count);
+        for (uint32_t count = 1; count <= IN_FLIGHT_MAX;) {
+            const uint64_t rate = measure_rate(sim, sizes[i], count);
+            const uint32_t bytes = count * record_body_bytes(sizes[i]);
+            const bool is_between = bytes > ONE_ENTRY_BYTES && bytes < 2 * ONE_ENTRY_BYTES;
             best = max_u64(rate, best);
-            lowest_percent = min_u64(100 * rate / best, lowest_percent);
+            lowest_percent[is_between] = min_u64(100 * rate / best, lowest_percent[is_between]);
+            count += count / (bytes < 2 * ONE_ENTRY_BYTES ? 8 : 2) + 1;
         }
-        latency_expect_min(sim, loads[i].what, lowest_percent, 95);
     }
+    latency_expect_min(sim, "the lowest rate, in % of the best with fewer in flight",
+                       lowest_percent[false], 95);
+    latency_expect_min(sim, "the same between one entry and two", lowest_percent[true], 75);
 }
 
 const struct latency_event latency_events_of_windows[] = {
