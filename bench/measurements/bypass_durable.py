@@ -101,8 +101,8 @@ def measure(setup: Setup) -> Table:
         "libraft runs on loopback, and gets its load from `thole bench`.",
         "`leader's CPU` is the leader's time for one request, without its polling for work.",
         describe_switch(found["virtio"][0]),
-        f"Of each load of thole in the table, at least the last {int(100 * verified)} % were read "
-        "back."]
+        "Each load of thole in the table was read back" +
+        (" whole." if verified >= 1 else f", at least in its last {int(100 * verified)} %.")]
     udp, xdp, virtio = (values(found[port], "large_per_s", 1e6 / 1024) for port in ROWS)
     table.add_note("One client with 1,024 records of 1 KiB in flight gets {} on `udp`, {} times "
                    "that on `af_xdp`, and {} times that on `virtio`.", Figure(udp, "MB/s"),

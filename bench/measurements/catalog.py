@@ -37,7 +37,7 @@ COMPARISONS = {
     "peers-light": Comparison("their CPU time and latency under a light load",
                               peers.measure_light_load, ["thole-libraft"],
                               servers=["etcd", "redis"]),
-    "peers-early": Comparison("early answers beside Redis and NATS without flushes",
+    "peers-early": Comparison("early acknowledgements beside Redis and NATS without flushes",
                               peers.measure_early, servers=["redis", "nats"]),
     "curve": Comparison("latency over the rate: durable, early and the floor", curve.measure),
     "instrument": Comparison("thole through a driver, and an empty driver", instrument.measure,
@@ -114,10 +114,12 @@ COMPARISONS = {
     "fio": Comparison("the floor's writes beside fio's", floor.measure_disk, [built.FLOOR_PROBE],
                       ["fio"]),
 }
-# These have a table in docs/performance.md, in this order. The manual only quotes the others.
-ON_PAGE = ["peers", "peers-clients", "waiting", "peers-light", "curve", "early", "peers-early",
-           "bypass-durable", "bypass", "many-clients", "failover", "keys", "interfaces", "sites",
-           "model", "worlds", "instructions", "ports"]
+# The pages below docs/ with their tables, in this order.
+TABLES = {
+    "performance.md": ["peers", "peers-clients", "waiting", "peers-light", "curve", "early",
+                       "peers-early", "bypass-durable", "failover", "keys", "interfaces"],
+    "internals/models.md": ["sites", "model", "worlds", "instructions"],
+}
 
 
 def prepare(comparison: Comparison, setup: Setup, builds: bool) -> None:

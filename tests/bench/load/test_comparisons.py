@@ -44,7 +44,7 @@ def places(names, text=""):
                    for name in names)
 
 
-MANUAL += places(["slow-disk", "iterations", "idle"])
+MANUAL += places(["model", "slow-disk", "iterations", "idle"])
 
 
 def runs(*rates):
@@ -92,19 +92,16 @@ class Figures(harness.Case):
         self.assertEqual(old[::2], new[::2])
         return new[1]
 
-    def test_the_manual_has_a_table_or_a_mention_of_each_comparison_and_no_goal(self):
+    def test_each_page_has_its_tables_in_order_and_no_goal(self):
         done = self.finished(self.background("--list", program=SCRIPT))
         self.assert_exit(done, 0)
         names = [line.split()[0] for line in done.stdout.splitlines()]
-        page = PAGE.read_text("utf-8")
-        self.assertEqual(re.findall(r"<!-- (?:end of )?figures: (.*) -->", page),
-                         [name for name in catalog.ON_PAGE for _ in range(2)])
-        self.assertLessEqual(set(catalog.ON_PAGE), set(names))
-        self.assertNotRegex(page, r"goal|MISSED|seed")
-        quotes = page + "".join((PAGE.parent / name).read_text("utf-8")
-                                for name in ["internals/benchmark.md", "reference/measurements.md"])
-        for name in set(names) - set(catalog.ON_PAGE):
-            self.assertTrue(re.search(f"`(bench/figures )?{name}`", quotes), name)
+        for path, tables in catalog.TABLES.items():
+            page = (PAGE.parent / path).read_text("utf-8")
+            self.assertEqual(re.findall(r"<!-- (?:end of )?figures: (.*) -->", page),
+                             [name for name in tables for _ in range(2)])
+            self.assertLessEqual(set(tables), set(names))
+            self.assertNotRegex(page, r"goal|MISSED|seed")
 
     def test_a_part_writes_only_its_table_with_spread_command_and_machine(self):
         printed = self.figures(0, "Slow_Disk,", saved=runs(900, 500, 800, 1100, 700))
