@@ -41,6 +41,7 @@ void huge_pages_end_turn(struct huge_pages_turn *turn)
 {
     for (size_t i = 0; i < sizeof turn->fds / sizeof *turn->fds; i++) {
         if (turn->fds[i] >= 0) {
+            (void)flock(turn->fds[i], LOCK_UN); /* A child of fork() may share the lock. */
             (void)close(turn->fds[i]);
         }
     }

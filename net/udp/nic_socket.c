@@ -58,17 +58,18 @@ static void bind_fault(struct fault *fault, struct nic_address address, int erro
     const struct own_ipv6 own =
         error == EADDRNOTAVAIL ? own_ipv6_find(address.ip) : (struct own_ipv6){};
     if (own.state == OWN_IPV6_DUPLICATE) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot receive on UDP %s: this address is a duplicate, because another machine "
-                  "on the link of %s has it. Remove it there, and add it here again. See `ip -6 "
-                  "address show dadfailed`",
-                  text, own.interface);
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "cannot receive on UDP %s: this address is a duplicate, because another machine "
+            "on the link of %s has it. Remove it there, and add it here again. It is listed by",
+            text, own.interface);
+        fault_remedy(fault, "ip -6 address show dadfailed");
     } else if (own.state == OWN_IPV6_TENTATIVE) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot receive on UDP %s: this address is still tentative. The kernel first "
-                  "looks for a duplicate, which needs a link on %s. See `ip -6 address show "
-                  "tentative`",
+                  "looks for a duplicate, which needs a link on %s. It is listed by",
                   text, own.interface);
+        fault_remedy(fault, "ip -6 address show tentative");
     } else if (error == EADDRINUSE) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot receive on UDP %s: another process has this port. See which with "

@@ -17,7 +17,7 @@ const char *unavailable_addresses(const struct config *config,
 {
     uint32_t at = 0;
     text[0] = '\0';
-    for (uint32_t i = 0; i < config->node_count && at < UNAVAILABLE_ADDRESSES_BYTES; i++) {
+    for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *one = &config->nodes[i];
         if (node != 0 && one->id != node) {
             continue;
@@ -29,9 +29,16 @@ const char *unavailable_addresses(const struct config *config,
             (void)snprintf(found, sizeof found, " (%s %s)", ip_family_name(one->address.ip),
                            ip_text(one->address.ip, (char[IP_TEXT_BYTES]){}));
         }
-        at += (uint32_t)snprintf(text + at, UNAVAILABLE_ADDRESSES_BYTES - at, "%s%s%s",
-                                 at == 0 ? "" : ", ", address,
-                                 one->address.port == 0 ? " (not found)" : found);
+        const char *suffix = one->address.port == 0 ? " (not found)" : found;
+        if (at + strlen(address) + strlen(suffix) + sizeof ",  and 16 more" >
+                UNAVAILABLE_ADDRESSES_BYTES &&
+            at > 0) {
+            (void)snprintf(text + at, UNAVAILABLE_ADDRESSES_BYTES - at, " and %u more",
+                           config->node_count - i);
+            break;
+        }
+        at += (uint32_t)snprintf(text + at, UNAVAILABLE_ADDRESSES_BYTES - at, "%s%.125s%s",
+                                 at == 0 ? "" : ", ", address, suffix);
     }
     return text;
 }

@@ -42,8 +42,8 @@ struct unavailable {
 };
 
 /* Write the address of the node, or with 0 the addresses of all nodes: "10.0.0.1:7001, db2:7001
- * (IPv4 10.0.0.2)". Returns `text`. */
-constexpr uint32_t UNAVAILABLE_ADDRESSES_BYTES = NODES_MAX * 24u;
+ * (IPv4 10.0.0.2)". It counts those that do not fit. Returns `text`. */
+constexpr uint32_t UNAVAILABLE_ADDRESSES_BYTES = 200;
 const char *unavailable_addresses(const struct config *config,
                                   uint8_t node,
                                   char text[UNAVAILABLE_ADDRESSES_BYTES]);

@@ -11,10 +11,22 @@
 /* Whether the kernel says that this is none of its addresses. False after any other error. */
 bool own_address_is_missing(struct ip_address ip);
 
-/* Correct the nodes of this machine whose hosts have several addresses. Such a node keeps the one
- * with which its log has committed. Otherwise it gets the one from which the kernel sends to a
- * peer, if that peer's host has fewer addresses. Blocks, but only for such a node. */
+/* Correct the nodes of this machine whose hosts have several addresses, by the rules in
+ * docs/reference/configuration.md. Blocks, but only for such a node. */
 void own_address_choose(struct config *file);
+
+enum own_choice {
+    OWN_CHOICE_CERTAIN,
+    OWN_CHOICE_GUESSED, /* The kernel sends to a peer from another address than the lowest. */
+    OWN_CHOICE_OPEN,    /* No peer on another machine has an address and a route yet. */
+};
+
+/* The same for one node. */
+enum own_choice own_address_choose_one(const struct config *file, struct config_node *node);
+
+/* For a node that does not run yet: wait for a datagram from a peer, and take the address at which
+ * it arrives. This also sends some to the peers, which may be waiting too. */
+void own_address_learn(const struct config *file, struct config_node *node);
 
 /* For a node whose host has several addresses: say which one it uses, and list them. Blocks. */
 constexpr uint32_t OWN_ADDRESS_TEXT_BYTES = 512;

@@ -19,12 +19,17 @@ constexpr uint64_t TENTATIVE_WAIT_NS = 30 * NS_PER_SEC;
 constexpr uint64_t TENTATIVE_PAUSE_NS = 20 * NS_PER_MS;
 
 /* A node behind a NAT or on a DPDK port may rightly have an address that the kernel lacks. */
+static bool binds_address(const struct node_config *config)
+{
+    return config->spec->kind == NIC_UDP && config->self->listen.port == 0;
+}
+
 static bool is_name_unusable(const struct node_config *config)
 {
     const struct config_node *self = config->self;
-    bool binds_address = config->spec->kind == NIC_UDP && self->listen.port == 0;
     return self->host[0] != '\0' && !config_host_is_group(self->host) &&
-           (self->address.port == 0 || (binds_address && own_address_is_missing(self->address.ip)));
+           (self->address.port == 0 ||
+            (binds_address(config) && own_address_is_missing(self->address.ip)));
 }
 
 /* The names do not show yet which family the cluster has, and neither does the node's log. */
@@ -85,6 +90,17 @@ static void print_choice(const struct config_node *self)
     }
 }
 
+/* Choose among the addresses of the local nodes. Only a node that binds its own must be certain. */
+static enum own_choice choose_addresses(struct config *file, const struct node_config *config)
+{
+    enum own_choice own = OWN_CHOICE_CERTAIN;
+    for (struct config_node *node = file->nodes; node < file->nodes + file->node_count; node++) {
+        const enum own_choice choice = own_address_choose_one(file, node);
+        own = node == config->self && binds_address(config) ? choice : own;
+    }
+    return own;
+}
+
 int start_find_addresses(struct config *file,
                          const struct node_config *config,
                          uint64_t wait_ns,
@@ -93,12 +109,25 @@ int start_find_addresses(struct config *file,
     uint64_t end_ns = clock_now_ns() + wait_ns;
     for (bool is_first = true;; is_first = false) {
         int result = config_host_resolve_anew(file, config->file_path, fault);
-        own_address_choose(file);
-        bool may_be_stale =
-            is_name_unusable(config) || config_host_may_be_stale(file) || is_family_open(config);
+        const enum own_choice choice = choose_addresses(file, config);
+        if (result == 0 && choice == OWN_CHOICE_OPEN) {
+            result =
+                fault_set(fault, FAULT_UNAVAILABLE,
+                          "%.100s has several addresses here, and no other node has an address "
+                          "and a route that would show the right one. Check the other hosts "
+                          "with `getent ahosts`, or set `listen`",
+                          config->self->host);
+        }
+        bool may_be_stale = is_name_unusable(config) || config_host_may_be_stale(file) ||
+                            is_family_open(config) || choice == OWN_CHOICE_OPEN;
         if (!may_be_stale || clock_now_ns() >= end_ns) {
-            print_choice(config->self);
-            await_own_ipv6(config);
+            if (result == 0 && choice == OWN_CHOICE_GUESSED) {
+                own_address_learn(file, &file->nodes[config->self - file->nodes]);
+            }
+            if (result == 0) {
+                print_choice(config->self);
+                await_own_ipv6(config);
+            }
             return result;
         }
         if (is_first) {

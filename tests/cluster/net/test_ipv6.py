@@ -323,7 +323,8 @@ class Names(Case):
         """Each node finds a second, lower address for its own name."""
         for node in made.nodes:
             name = f"n{node.number}"
-            net.ip(name, "address add fd00::1/128 dev lo")
+            net.ip(name, "link add bridge0 type bridge", "link set bridge0 up",
+                   "address add fd00::1/64 dev bridge0 nodad")
             pathlib.Path(self.path(name)).write_text(
                 self.rows(net, "n1", "n2", "n3") + f"fd00::1 {name}.test\n")
             node.place = self.with_names(net[name], name)
@@ -342,23 +343,42 @@ class Names(Case):
         made.wait_healthy()
         self.assert_exit(thole("check", "-c", made[1].path, "--node", "1", place=made[1].place), 0)
 
-    def test_a_node_keeps_the_address_at_which_it_has_committed(self):
-        """Its kernel sends from another one."""
+    def test_a_node_with_a_bridge_waits_until_it_finds_a_peer(self):
+        net = self.hosts(3)
+        made = self.named(net)
+        self.with_bridges(net, made)
+        hosts = pathlib.Path(self.path("n1"))
+        whole = hosts.read_text()
+        hosts.write_text(self.rows(net, "n1") + "fd00::1 n1.test\n")
+        self.assert_exit(thole("start", "-c", made[1].path, "--node", "1", "--name-wait", "0",
+                               place=made[1].place), 4)
+        made[1].start(waits=False)
+        made.wait_said(made[1], "waits up to")
+        hosts.write_text(whole)
+        made[2].start()
+        made[1].wait_serving()
+
+    def test_a_node_keeps_the_address_that_its_peers_use(self):
+        """That is the lowest here, although its kernel sends from another one."""
         net = self.hosts(3)
         made = self.named(net)
         served = f"{net.prefix('n1')}::1"
         net.ip("n1", f"address add {served}/128 dev eth0 preferred_lft 0")
         made[1].address = f"[{served}]:7001"
-        rows = self.rows(net, "n1", "n2", "n3")
-        self.publish(rows.replace(net.host("n1"), served))
-        made.start()
+        self.publish(f"{served} n1.test\n" + self.rows(net, "n1", "n2", "n3"))
+        for number in 2, 3, 1:  # It hears them.
+            made[number].start()
         self.passes_records(made)
         made.wait_healthy()
-        made[1].stop()
-        self.publish(f"{served} n1.test\n" + rows)
-        made[1].start()
-        made.wait_healthy()
-        self.assertIn(f"uses {served}, and not", made[1].said())
+        without_log = f"{made[1].path}.copy"
+        pathlib.Path(without_log).write_text(
+            re.sub(r"(?m)^data = .*", "data = none", pathlib.Path(made[1].path).read_text()))
+        status = thole("status", "-c", without_log, place=made[1].place)
+        self.assertNotIn("outdated", status.stdout + status.stderr)
+        self.assert_exit(status, 0)
+        for node in made.nodes:
+            node.stop()
+        made[1].start()  # Only its log knows now.
 
     def test_a_client_names_the_address_and_family_of_a_silent_host(self):
         net = self.hosts(3)
@@ -367,6 +387,11 @@ class Names(Case):
         done = thole("append", "-c", made.path, "--timeout", "300ms", input="a", place=made.place)
         self.assertIn(f"n1.test:7001 (IPv6 {net.host('n1')})", done.stderr)
         self.assertIn("n3.test:7001 (not found)", done.stderr)
+        text = pathlib.Path(made.path).read_text().replace(".test:", f".{'x' * 60}:")
+        pathlib.Path(made.path).write_text(text)
+        self.publish(self.rows(net, "n1", "n2", "n3").replace(".test", f".{'x' * 60}"))
+        done = thole("append", "-c", made.path, "--timeout", "300ms", input="a", place=made.place)
+        self.assertRegex(done.stderr, r"\) and 2 more for .*thole start")
 
     def test_nodes_and_a_client_find_hosts_that_appear_and_move(self):
         net = self.hosts(4)
